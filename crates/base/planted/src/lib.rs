@@ -5,12 +5,13 @@
 //! most one bug is active, chosen by `plant` once at the start of a process. Each is a bug that a careful
 //! author could have written, and breaks a promise that clients or operators can see.
 
-mod key_store;
+pub mod limits;
+mod sabotage;
 
 use std::fmt;
 use std::str::FromStr;
 
-pub use key_store::{limit_tombstones, tombstones_max};
+pub use sabotage::Sabotage;
 
 /// Whether this build contains planted bugs.
 pub const ON: bool = cfg!(feature = "on");
@@ -27,7 +28,7 @@ macro_rules! bugs {
         }
 
         impl Bug {
-            /// All bugs that the simulation of a cluster must find.
+            /// All bugs that a simulated cluster must show.
             pub const ALL: &[Self] = &[$(Self::$bug,)+];
 
             /// Bugs that the checker of the risk rules must find.
@@ -150,6 +151,16 @@ bugs! {
     DrainedIsCanceled = "drained-is-canceled",
     /// A node without a quorum keeps a kill switch under an id of its own, so that it runs a second time.
     LateSwitchUnderNewId = "late-switch-under-new-id",
+
+    // Books, one for each outcome.
+    /// The verification books no deposit and no withdrawal, so two that cancel each other stay missing.
+    TransfersUnverified = "transfers-unverified",
+    /// A strategy gets assigned trades without their cost.
+    AssignedWithoutCost = "assigned-without-cost",
+    /// The report agrees on a comparison of any age.
+    AgreesOnOldTotals = "agrees-on-old-totals",
+    /// A correction changes a final statement under its old revision.
+    RevisionKept = "revision-kept",
     ;
 
     // Risk rules, one for each section of docs/risk.md.
@@ -180,6 +191,10 @@ impl Bug {
         Self::DrainedIsCanceled,
         Self::LateSwitchUnderNewId,
     ];
+
+    /// The bugs among [`Bug::ALL`] that the checker of the books must find.
+    pub const OF_BOOKS: [Self; 4] =
+        [Self::TransfersUnverified, Self::AssignedWithoutCost, Self::AgreesOnOldTotals, Self::RevisionKept];
 }
 
 /// Whether this bug is the active one.

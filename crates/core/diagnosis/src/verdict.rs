@@ -29,7 +29,7 @@ pub fn of_state(state: &State, term: u64) -> Vec<v1::Verdict> {
     // exceeded loss limits.
     let switches = &state.trading().switches;
     let switched: BTreeSet<&Subject> = switches.kills.keys().chain(switches.modes.keys()).collect();
-    let loss_limits: BTreeSet<&LimitKey> = status::exceeded_loss_limits(state.desk()).collect();
+    let loss_limits: BTreeSet<LimitKey> = status::exceeded_loss_limits(state.desk()).collect();
 
     let mut verdicts = Vec::new();
     for account in state.trading().configuration.accounts() {
@@ -233,12 +233,11 @@ impl<'a> AccountDesk<'a> {
     fn switches_and_limits(
         &self,
         switched: &BTreeSet<&Subject>,
-        loss_limits: &BTreeSet<&LimitKey>,
+        loss_limits: &BTreeSet<LimitKey>,
     ) -> Vec<v1::Obstacle> {
         let subjects = switched.iter().filter(|subject| self.is_partly_covered_by(subject));
         let of_switches = subjects.flat_map(|subject| status::switch_obstacles(self.state.desk(), subject));
-        let of_limits =
-            loss_limits.iter().filter(|key| self.has_limit(key)).map(|key| Obstacle::LossLimit(key));
+        let of_limits = loss_limits.iter().filter(|key| self.has_limit(key)).map(Obstacle::LossLimit);
 
         of_switches.chain(of_limits).take(OBSTACLES_MAX).map(|obstacle| self.describe(&obstacle)).collect()
     }

@@ -234,6 +234,10 @@ pub const JOURNAL: FeatureLevel = FeatureLevel(8);
 /// taken for one of the holdings.
 pub const ASSIGNED_SALES_KEEP_NO_PROFIT: FeatureLevel = FeatureLevel(8);
 
+/// From this level on, a report does not join an order that it contradicts only because the two have the same
+/// id at the venue.
+pub const REUSED_IDS: FeatureLevel = FeatureLevel(8);
+
 /// From this level on, a reducing futures stop has a successor only once the venue has confirmed that.
 pub const SUCCESSORS_ARE_CONFIRMED: FeatureLevel = FeatureLevel(8);
 

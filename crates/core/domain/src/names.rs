@@ -95,7 +95,7 @@ names! {
     /// Id of a row in the income history of a futures account, unique in that account.
     IncomeId;
     /// Idempotency key of an order, chosen by the bot and unique in its strategy. Submitting the same key
-    /// again refers to the same order.
+    /// again refers to the same order. An adjustment of a position can have such a key too.
     OrderKey;
     /// Name with which a person or a program logs in.
     UserName;

@@ -287,7 +287,7 @@ impl Desk {
                 quantity: Decimal::from(coins),
                 price: Some(decimal("100")),
             };
-            desk.apply(0, trading(TradingAction::AdjustPosition { adjustment, audit: audit() }));
+            desk.apply(0, trading(TradingAction::AdjustPosition { adjustment, key: None, audit: audit() }));
         }
         for stop in 0..STOPS {
             assert!(desk.place(stop));

@@ -45,7 +45,7 @@ pub(crate) fn action(
                 price: args.take_key("price").map(str::parse).transpose()?,
                 position_side: desk_futures::position_side(args.take_key("side").unwrap_or("BOTH"))?,
             };
-            TradingAction::AdjustPosition { adjustment, audit }
+            TradingAction::AdjustPosition { adjustment, key: args.take_key("key").map(name), audit }
         }
         "balance" => TradingAction::RecordBalance { account: name("main"), entry: balance_entry(args)? },
         "accept" => TradingAction::AcceptFinding { id: Serial(next(args)?.parse()?), audit },

@@ -208,6 +208,7 @@ fn profits() -> Profits {
         sums: [(position_key(), PositionSums::at(decimal("147"), one()))].into(),
         today: [(NotionalKey { limit: limit_key(), quote: name("USDT") }, DayProfit::default())].into(),
         former_bases: Default::default(),
+        unassigned_today: Default::default(),
         unpriced_fees: Default::default(),
     }
 }
@@ -446,6 +447,9 @@ pub(crate) const CHANGES: &[Change] = &[
     ("reported trade", |image| {
         let trade = LastTrade { venue_ms: 1, trade: name("t"), price: decimal("1") };
         image.trading.counters.reported_trades.insert((name("main"), name("BTCUSDT")), trade);
+    }),
+    ("unassigned profit", |image| {
+        _ = image.trading.profits.unassigned_today.insert(by_hand(), decimal("1").into())
     }),
     ("unpriced fee", |image| {
         _ = image.trading.profits.unpriced_fees.insert((by_hand(), name("BNB")), decimal("1").into())
@@ -771,7 +775,7 @@ pub(crate) fn no_field_is_forgotten(image: Image) {
     } = trading;
     for (_, Incidents { refused_exit: _, ignored_price: _, canceled_stop: _, failed_stop: _ }) in incidents {}
     for (_, LeaseLoss { since: _, grant: _ }) in lease_losses {}
-    let Profits { sums, today, unpriced_fees: _, former_bases: _ } = profits;
+    let Profits { sums, today, unassigned_today: _, unpriced_fees: _, former_bases: _ } = profits;
     for (_, PositionSums { cost: _, fees: _, price: _, income: _ }) in sums {}
     for (_, DayProfit { now: _, lowest: _ }) in today {}
     for (_, Balances { opened_ms: _, is_provisional: _, assets: _, findings: _, transfers: _ }) in balances {}

@@ -3,7 +3,7 @@
 //! | command | meaning |
 //! |---|---|
 //! | `journal assign by_hand\|restored` | gives those trades in BTCUSDT to `mm` |
-//! | `journal verified MS` | records that BTCUSDT is verified up to this time |
+//! | `journal verified MS [wallet]` | records that BTCUSDT, or the wallet, is verified up to this time |
 //! | `journal compared MS [ASSET]` | records a comparison of the totals, in which this asset differs |
 //! | `show journal` | prints its rows |
 //! | `show statement`, `show first_revision` | prints the statement of the time from 1000 to 5000 ms |
@@ -14,6 +14,7 @@ use domain::trading::Unassigned;
 use domain::trading::command::TradingAction;
 use domain::trading::journal::command::Assignment;
 use domain::trading::journal::progress::Compared;
+use domain::trading::journal::revisions::Revisions;
 use domain::trading::journal::statement::{Base, Statement};
 use domain::trading::journal::{Entry, JournalAction, List, Verified};
 use domain::{Audit, HistoryEvent, Serial, State};
@@ -47,12 +48,13 @@ pub(crate) fn action(args: &mut ArgumentConsumer<'_>, audit: Box<Audit>) -> Resu
             JournalAction::Compared { compared, ends_run: None }
         }
         "verified" => JournalAction::Verified(Box::new(Verified {
-            list: List::Trades(name("BTCUSDT")),
             from_ms: 0,
             to_ms: next(args)?.parse()?,
+            list: if next(args).is_ok() { List::Wallet } else { List::Trades(name("BTCUSDT")) },
             read_at: Serial(u64::MAX),
             trades: Vec::new(),
             payments: Vec::new(),
+            event_only: [].into(),
             doubt: None,
             run: None,
         })),
@@ -82,10 +84,11 @@ pub(crate) fn rows(state: &State) -> Vec<String> {
 
 pub(crate) fn statement(state: &State, revision: Option<u32>) -> Vec<String> {
     let base = Base { number: u64::MAX, sums: present_sums(state.desk(), &name("main")) };
-    let mut statement = Statement::new(1_000, 5_000, base, revision);
+    let revisions = Revisions::new(5_000, &state.trading().journal.books[&name("main")].restores, revision);
+    let mut statement = Statement::new(1_000, 5_000, base, revisions);
     entries(state).for_each(|(serial, entry)| statement.add(serial, entry));
 
-    let mut lines = vec![format!("revision {}", statement.revision)];
+    let mut lines = vec![format!("revision {}", statement.revisions.number)];
     for (asset, closing) in &statement.closing.balances {
         let suspense = statement.closing.suspense.get(asset).map(|sum| format!(", {sum} of it suspense"));
         lines.push(format!(

@@ -29,7 +29,7 @@
 //! | `price VENUE SYMBOL PRICE [ms=TIME]` | records the market price of a venue, with the venue's time |
 //! | `tenure clock=MS` | records the wall clock of the present leader |
 //! | `reconcile ACCOUNT [term=N]`, `roll DAY`, `tick` | records a reconciliation, begins a day, advances log time |
-//! | `members NODE…`, `checkpoint`, `digest NODE HEX`, `raise LEVEL`, `epoch` | changes the group, compares digests, raises the feature level, begins an epoch |
+//! | `members NODE…`, `checkpoint`, `digest NODE HEX`, `raise LEVEL`, `epoch [ms=N]` | changes the group, compares digests, raises the feature level, begins an epoch |
 //! | `limit …`, `venues …`, `kind KIND`, `symbol …`, `account …`, `strategy …`, `twice`, `drop …` | changes the draft, as in `tests/trading.rs`; `limit` also applies it |
 //! | `limits …` | sets limits in the draft like `limit`, and does not apply it |
 //! | `clear` | applies an empty desk, with which the scripts of `cargo xtask risk` begin. Later configurations have the wall time |
@@ -73,6 +73,7 @@ use crate::{desk_accounting, desk_bots, desk_futures, orders, trading};
 scripts! { Script, "tests/desk_log",
     absent_then_shown
     acknowledged_stop_is_kept
+    adjustment_key_counts_once
     adjustment_states_restored_loss
     adjustment_takes_restored_loss
     adopted_list_stays_whole
@@ -86,7 +87,9 @@ scripts! { Script, "tests/desk_log",
     adoption_under_mass_cancel
     archive
     assigned
+    assigned_sale_keeps_its_proceeds
     assigned_sale_keeps_no_profit
+    assignment_charges_todays_share
     balances
     batches
     blocks
@@ -213,7 +216,12 @@ scripts! { Script, "tests/desk_log",
     resolve_quarantined
     resolve_unknown
     restore_ends_flatten
+    restore_keeps_final_revision
+    restore_skips_lost_revisions
     restored
+    restored_gain_stays_in_its_day
+    restored_loss_counts_for_candidates
+    restored_loss_outlasts_holdings
     restored_position_lacks_stop
     restored_purchase_can_be_sold
     restored_stop_comes_first
@@ -223,9 +231,11 @@ scripts! { Script, "tests/desk_log",
     restored_stop_is_adopted
     restored_stop_is_kept
     restored_stop_keeps_strategy
+    restored_trades_return
     restored_trailing_stop_hides_no_loss
     restored_trailing_stop_is_a_stop
     restored_trailing_stop_is_successor
+    reused_id_makes_another_order
     rounded_amounts
     sale_by_hand
     spot_has_no_expiry
@@ -492,7 +502,8 @@ impl Script {
                 Action::RaiseLevel { level: FeatureLevel(next(args)?.parse()?), audit }
             }
             "epoch" => {
-                let audit = audit("ann", command, "", "recovered");
+                let mut audit = audit("ann", command, "", "recovered");
+                audit.wall_ms = args.take_key("ms").map_or(Ok(0), str::parse)?;
                 Action::BeginEpoch { after: Epoch::default(), share: EpochShare::ALL, audit }
             }
             "digest" => {

@@ -1,18 +1,22 @@
-//! The pure parts of the journal: the comparison with a list, and the average cost.
+//! The pure parts of the journal: the comparison with a list, and the average cost. Also the keys of
+//! adjustments.
 
-use domain::Decimal;
-use domain::limits::TRADE_TIME_SKEW_MS_MAX as SKEW_MS;
+use domain::limits::{ADJUSTMENT_KEYS_MAX, TRADE_TIME_SKEW_MS_MAX as SKEW_MS};
 use domain::orders::{Fill, FillKey, PositionSide, Side};
+use domain::trading::command::{Adjustment, TradingAction};
 use domain::trading::execution::ExecutionChange;
 use domain::trading::futures::income::{Income, IncomeKind};
 use domain::trading::journal::comparison::{Difference, Period, compare_payments, compare_trades};
 use domain::trading::journal::lot::Lot;
 use domain::trading::journal::{Payment, Trade};
+use domain::trading::limits::Limits;
 use domain::trading::{Holder, Market, PositionKey, Total};
+use domain::{Action, Decimal, FeatureLevel};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use crate::desk::name;
+use crate::desk::{intent, name};
+use crate::desk_properties::{Log, audit, trading};
 
 const PERIOD: Period = Period { begun_ms: 0, from_ms: 100_000, to_ms: 200_000 };
 
@@ -136,4 +140,36 @@ proptest! {
         }
         prop_assert_eq!((lot, realized), (Lot::default(), proceeds));
     }
+}
+
+#[test]
+fn oldest_adjustment_key_makes_room() {
+    let position = PositionKey::of(&intent());
+    let adjustment = Adjustment {
+        account: position.account.clone(),
+        symbol: position.symbol.clone(),
+        position_side: PositionSide::Both,
+        from: None,
+        to: Some(intent().strategy),
+        quantity: Decimal::ONE,
+        price: None,
+    };
+    let mut log = Log::new(Limits::default());
+    log.apply(Action::RaiseLevel { level: FeatureLevel::NEWEST, audit: audit() });
+
+    let mut adjust = |key: usize| {
+        let key = Some(name(&format!("k{key}")));
+        log.apply(trading(TradingAction::AdjustPosition {
+            adjustment: adjustment.clone(),
+            key,
+            audit: audit(),
+        }));
+        log.state.trading().quantity(&position)
+    };
+    let full = (0..ADJUSTMENT_KEYS_MAX).map(&mut adjust).max().unwrap();
+    assert_eq!(adjust(0), full);
+
+    let beyond = adjust(ADJUSTMENT_KEYS_MAX);
+    assert_eq!(adjust(1), beyond);
+    assert!(adjust(0) > beyond);
 }

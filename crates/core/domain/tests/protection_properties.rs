@@ -163,7 +163,7 @@ impl Desk {
             audit: audit(),
         }));
         log.apply(trading(TradingAction::RecordPrice { venue: name("sim"), symbol, price }));
-        log.apply(trading(TradingAction::AdjustPosition { adjustment, audit: audit() }));
+        log.apply(trading(TradingAction::AdjustPosition { adjustment, key: None, audit: audit() }));
 
         let mut desk = Self { log, stop: None, is_neighbour_busy, authorized_orders: 0 };
         desk.move_stop();

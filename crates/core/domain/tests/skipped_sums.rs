@@ -104,7 +104,7 @@ fn repeated_price_changes_no_profit() {
 
     let mut log = Log::new(Limits::default());
     log.apply(Action::RaiseLevel { level: FeatureLevel::NEWEST, audit: audit() });
-    log.apply(trading(TradingAction::AdjustPosition { adjustment, audit: audit() }));
+    log.apply(trading(TradingAction::AdjustPosition { adjustment, key: None, audit: audit() }));
 
     // The position has no price yet, so the first one is its cost.
     for (text, loss) in [("100", "0"), ("100", "0"), ("90", "20"), ("90", "20"), ("90.0", "20"), ("80", "40")]
@@ -113,7 +113,7 @@ fn repeated_price_changes_no_profit() {
         log.apply(trading(TradingAction::RecordPrice { venue: name("sim"), symbol: name("BTCUSDT"), price }));
 
         let profits = &log.state.trading().profits;
-        assert_eq!(profits.loss(&limit, &name("USDT")), total(loss), "{text}");
+        assert_eq!(log.state.trading().day_loss(&limit, &name("USDT")), total(loss), "{text}");
         assert_eq!(profits.sums[&PositionKey::of(&intent())].price.to_string(), text);
     }
 }

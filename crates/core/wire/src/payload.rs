@@ -36,7 +36,7 @@ use crate::{DecodeError, level, log};
 /// | 5 | resolved orders, closed symbols and accounts, symbols and assets beyond ASCII, balances, adjustments, mass cancels, wall clocks, backups and drills | 0.3.0 |
 /// | 6 | `limit_exits`, `long_only`, `keep_stops`, releases after a failure, setting the day, options of orders, OCO lists, quote amounts of fills, fingerprints of requests, futures accounts, amendments, closing orders | 0.4.0 |
 /// | 7 | `protect_positions`, `stop_required`, delayed kill switches, readings of prices, counted rejections, conditions of reported orders, acknowledged lost stops, the state of leases, hand-overs, `price_protect`, expiries of orders, replaced account numbers, adoptions, client order ids of external orders, the role `backup`, issuers of access tokens | 0.5.0 |
-/// | 8 | comparisons, verifications and corrections of the journal, runs, assignments | 0.6.0 |
+/// | 8 | comparisons, verifications and corrections of the journal, runs, assignments, idempotency keys of adjustments | 0.6.0 |
 ///
 /// A released format never changes: new kinds of entries get the next number.
 pub const FORMAT_VERSION: u32 = FeatureLevel::NEWEST.0;
@@ -200,6 +200,10 @@ fn is_trading_of_level_6(action: &TradingAction) -> bool {
     }
 }
 
+fn is_trading_of_level_8(action: &TradingAction) -> bool {
+    matches!(action, TradingAction::Journal { .. } | TradingAction::AdjustPosition { key: Some(_), .. })
+}
+
 /// Returns whether a trading command is of a kind that format 7 has added, or sets one of its fields.
 fn is_trading_of_level_7(action: &TradingAction) -> bool {
     match action {
@@ -246,7 +250,7 @@ pub(crate) fn format_of(action: &Action) -> u32 {
         // itself exists since format 4.
         Action::RaiseLevel { level, .. } => level.0.max(4),
 
-        Action::Trading(trading) if matches!(**trading, TradingAction::Journal { .. }) => 8,
+        Action::Trading(trading) if is_trading_of_level_8(trading) => 8,
 
         Action::Order(order) if is_order_of_level_7(order) => 7,
         Action::Trading(trading) if is_trading_of_level_7(trading) => 7,

@@ -161,6 +161,8 @@ record! {
         pub asset: String,
         pub amount: String,
         pub at: Option<String> = rfc3339(at_ms),
+        /// Only an event has shown it: it is in no history of the exchange.
+        pub event_only: bool,
     }
 }
 
@@ -179,7 +181,7 @@ pub struct Report {
 }
 
 record! {
-    /// A list is the trades of one symbol, or the income of a futures account.
+    /// A list is the trades of one symbol, or the other movements of the wallet.
     #[derive(Debug, Serialize, ToSchema)]
     pub struct VerificationRun from v1::VerificationRun {
         pub lists: u32,
@@ -228,6 +230,8 @@ pub struct Adjust {
     pub from: Option<Source>,
     /// The cost of one unit. Default: the market price.
     pub price: Option<String>,
+    /// An idempotency key: the same adjustment under it changes nothing again. Needs feature level 8.
+    pub key: Option<String>,
     /// Required on a futures account in hedge mode.
     #[schema(value_type = PositionSide)]
     pub position_side: String,
@@ -246,6 +250,7 @@ impl Adjust {
             by,
             from,
             price,
+            key,
             position_side: side,
             actor,
             reason,
@@ -261,6 +266,7 @@ impl Adjust {
             by,
             from: from.into(),
             price,
+            key,
             reason,
             request_id,
             position_side: position_side(&side)?,

@@ -67,7 +67,8 @@ record! {
         /// Whether the period is verified.
         #[serde(rename = "final")]
         pub is_final: bool,
-        /// 1, and one more for each correction after the statement was final.
+        /// 1, and one more for each correction after the statement was final. After a restore the numbers go
+        /// on from a new thousand, such as 1001.
         pub revision: u32,
         /// The number of the first row of each such correction.
         pub corrections: Vec<u64>,

@@ -89,9 +89,10 @@ fn margin_table(margins: &[AccountMargin]) -> Table {
 }
 
 fn transfer_table(transfers: &[Transfer]) -> Table {
-    let mut table = Table::with_head(&["account", "asset", "amount", "at"]);
-    for Transfer { account, asset, amount, at } in transfers {
-        table.row([account, asset, amount, &or_dash(at.as_ref())]);
+    let mut table = Table::with_head(&["account", "asset", "amount", "at", "note"]);
+    for Transfer { account, asset, amount, at, event_only } in transfers {
+        let note = or_dash(event_only.then_some("in no history"));
+        table.row([account, asset, amount, &or_dash(at.as_ref()), &note]);
     }
     table
 }

@@ -6,6 +6,7 @@ use anyhow::Result;
 use clap::{Subcommand, ValueEnum};
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::{Format, Table, or_dash};
+use domain::level;
 use tenure_client::{Client, request_id};
 use tenure_json::account::{Position, position_name};
 use wire::v1;
@@ -56,6 +57,9 @@ pub enum PositionCommand {
         /// Cost of one unit. Default: the market price.
         #[arg(long)]
         price: Option<String>,
+        /// Idempotency key. With it, the same command can be repeated after an unknown outcome.
+        #[arg(long)]
+        key: Option<String>,
         #[command(flatten)]
         why: Why,
     },
@@ -96,6 +100,17 @@ impl From<Source> for v1::PositionSource {
     }
 }
 
+/// Refuses an idempotency key below its feature level. A node of 0.5.0 would skip it, and so add the quantity
+/// again at a retry.
+async fn require_keys(client: &Client) -> Result<(), Failure> {
+    if client.has_level(level::JOURNAL.0).await? {
+        return Ok(());
+    }
+
+    let message = format!("--key needs feature level {}, and nothing was changed", level::JOURNAL);
+    Err(Failure::new(Exit::Conflict, "REFUSED", message, "tenure upgrade status"))
+}
+
 pub async fn run(client: &Client, command: PositionCommand, format: Format) -> Result<()> {
     let positions = match command {
         PositionCommand::List { account, strategy, symbol } => {
@@ -106,13 +121,17 @@ pub async fn run(client: &Client, command: PositionCommand, format: Format) -> R
                 .await?
                 .positions
         }
-        PositionCommand::Adjust { account, strategy, symbol, position_side, by, from, price, why } => {
+        PositionCommand::Adjust { account, strategy, symbol, position_side, by, from, price, key, why } => {
             require_reason(&why)?;
 
             let side = position_side.unwrap_or(v1::PositionSide::Both);
             // A node of 0.3.0 would skip the side, and adjust another position.
             if side != v1::PositionSide::Both {
                 require_futures(client, "position_side").await?;
+            }
+
+            if key.is_some() {
+                require_keys(client).await?;
             }
 
             let name = position_name(&symbol, side.as_str_name().trim_start_matches("POSITION_SIDE_"));
@@ -130,6 +149,7 @@ pub async fn run(client: &Client, command: PositionCommand, format: Format) -> R
                 by,
                 from: from.into(),
                 price,
+                key,
                 reason,
                 request_id: request_id(),
                 position_side: position_side.unwrap_or_default().into(),

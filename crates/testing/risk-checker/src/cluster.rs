@@ -408,7 +408,7 @@ fn trading_action(event: &Event, model: &Model) -> TradingAction {
                 quantity: decimal(quantity),
                 price: None,
             };
-            TradingAction::AdjustPosition { adjustment, audit: audit() }
+            TradingAction::AdjustPosition { adjustment, key: None, audit: audit() }
         }
         _ => unreachable!("{event:?} is no command on the trading records"),
     }

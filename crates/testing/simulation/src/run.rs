@@ -95,7 +95,7 @@ pub fn run(plan: Plan) -> Result<Report> {
     let mut random = StdRng::seed_from_u64(plan.seed ^ 0x7e4d_5eed);
     mad_turmoil::rand::set_rng(StdRng::seed_from_u64(random.random()));
     if plan.evicts_keys() {
-        planted::limit_tombstones(TOMBSTONES_MAX);
+        planted::limits::TOMBSTONES.lower_to(TOMBSTONES_MAX);
     }
 
     let _clocks = mad_turmoil::time::SimClocksGuard::init();

@@ -237,6 +237,14 @@ pub const WALLET_HISTORY_AGE_MAX: Duration = Duration::from_secs(7 * 24 * 3_600)
 /// accepted amount may contain older entries.
 pub const WALLET_HISTORY_AGE_MAX_ADJUSTED: Duration = Duration::from_secs(600);
 
+/// Time by which an entry of the wallet's histories can be later than its event. Where the events that the
+/// log still lists begin, the verification leaves out the entries of this time, because they may be booked.
+pub const WALLET_ENTRY_DELAY_MS_MAX: i64 = 6 * 3_600_000;
+
+/// Time by which the event of a transfer can be later than its entry in a history, which has whole seconds.
+/// A new leader takes an event within it for that of a logged transfer of the same amount.
+pub const WALLET_EVENT_SKEW_MS_MAX: i64 = 2_000;
+
 /// Shortest time between two reads of an account's wallet. Binance allows ten reads of the withdrawals in a
 /// minute.
 pub const WALLET_PAUSE: Duration = Duration::from_secs(15);
@@ -321,3 +329,7 @@ pub const VERIFY_AGAIN_MS: i64 = 120_000;
 
 /// Number of passes in a row that fail before a row that cannot be read becomes a finding.
 pub const UNREADABLE_ATTEMPTS: u32 = 4;
+
+/// Age up to which the time of a doubt is read again each day, also after an operator has accepted that its
+/// rows cannot be read.
+pub const VERIFY_DOUBTS_MS: i64 = 7 * 86_400_000;

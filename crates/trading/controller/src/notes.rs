@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 
 use domain::desk::kill_switch;
 use domain::trading::account::AccountMode;
+use domain::trading::day_loss;
 use domain::trading::flatten::{Residual, ResidualKind};
 use domain::trading::venue::Venue;
 use domain::trading::{BlockCause, Holder};
@@ -390,18 +391,13 @@ impl Controller {
         let trading = state.trading();
         let mut notes = Vec::new();
 
-        for (key, day) in trading.profits.today.iter() {
-            if let Some(limits) = trading.configuration.limits(&key.limit)
-                && let Some(allowed) = limits.daily_loss_max
-                && day.loss() > allowed.into()
-            {
-                let what = format!(
-                    "{} is beyond its daily_loss_max of {allowed} {}: only reducing orders pass",
-                    key.limit, key.quote
-                );
-                let next = "wait for the next trading day, or raise the limit in the desk file";
-                notes.push(Note { subject: key.limit.to_string(), ..NoteKind::LossLimit.note(what, next) });
-            }
+        for (key, allowed) in day_loss::exceeded(trading) {
+            let what = format!(
+                "{} is beyond its daily_loss_max of {allowed} {}: only reducing orders pass",
+                key.limit, key.quote
+            );
+            let next = "wait for the next trading day, or raise the limit in the desk file";
+            notes.push(Note { subject: key.limit.to_string(), ..NoteKind::LossLimit.note(what, next) });
         }
 
         // A restored order was placed after the backup from which the cluster was restored, so its strategy

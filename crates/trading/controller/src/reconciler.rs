@@ -145,6 +145,14 @@ impl Controller {
             let take_over_serial = self.0.replica.local().serial();
             let is_gateway = self.sends_for(handle);
             let is_futures = handle.adapter.market() != Market::Spot;
+            let logged = self
+                .0
+                .replica
+                .local()
+                .trading()
+                .balances
+                .get(&handle.account)
+                .map(BookedTransfers::taken_over);
             let reconciler = Reconciler {
                 controller: self,
                 handle,
@@ -152,7 +160,7 @@ impl Controller {
                 is_futures,
                 term,
                 take_over_serial,
-                progress: Mutex::default(),
+                progress: Mutex::new(Progress { booked: logged.unwrap_or_default(), ..Progress::default() }),
                 prompts: Prompts::new(handle.adapter.read_lag()),
             };
 

@@ -134,6 +134,10 @@ pub struct WalletEntry {
     /// The history does not show whether the amount contains this fee. The balance has changed by the amount,
     /// or by the amount minus the fee.
     pub fee: Total,
+    /// The earliest time at which it can have changed the balance. `None` if it may concern another wallet of
+    /// the account, as Convert and rewards do: such an entry proves nothing without a difference of its
+    /// amount.
+    pub certain_since_ms: Option<i64>,
 }
 
 /// A page of [`Queries::income`], oldest first. Pages overlap, so a row can come twice.

@@ -303,6 +303,7 @@ class AdjustPositionRequest(google.protobuf.message.Message):
     REASON_FIELD_NUMBER: builtins.int
     REQUEST_ID_FIELD_NUMBER: builtins.int
     POSITION_SIDE_FIELD_NUMBER: builtins.int
+    KEY_FIELD_NUMBER: builtins.int
     account: builtins.str
     strategy: builtins.str
     """Empty: the quantity goes to the holdings. Only with a source."""
@@ -317,6 +318,10 @@ class AdjustPositionRequest(google.protobuf.message.Message):
     """16 bytes, a UUIDv7. Repeated under the same id within 30 s of its first sending, the call is executed once."""
     position_side: tenure.v1.common_pb2.PositionSide.ValueType
     """As in NewOrder. Needs feature level 6. Since 0.4.0."""
+    key: builtins.str
+    """An idempotency key. The same adjustment under it changes nothing again, and another gives DUPLICATE_KEY. The last 256 keys are
+    kept. Needs feature level 8. Since 0.6.0.
+    """
     @property
     def reason(self) -> tenure.v1.cluster_pb2.Reason: ...
     def __init__(
@@ -330,9 +335,13 @@ class AdjustPositionRequest(google.protobuf.message.Message):
         reason: tenure.v1.cluster_pb2.Reason | None = ...,
         request_id: builtins.bytes = ...,
         position_side: tenure.v1.common_pb2.PositionSide.ValueType = ...,
+        key: builtins.str | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_price", b"_price", "price", b"price", "reason", b"reason"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_price", b"_price", "account", b"account", "by", b"by", "from", b"from", "position_side", b"position_side", "price", b"price", "reason", b"reason", "request_id", b"request_id", "strategy", b"strategy", "symbol", b"symbol"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_key", b"_key", "_price", b"_price", "key", b"key", "price", b"price", "reason", b"reason"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_key", b"_key", "_price", b"_price", "account", b"account", "by", b"by", "from", b"from", "key", b"key", "position_side", b"position_side", "price", b"price", "reason", b"reason", "request_id", b"request_id", "strategy", b"strategy", "symbol", b"symbol"]) -> None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_key", b"_key"]) -> typing.Literal["key"] | None: ...
+    @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_price", b"_price"]) -> typing.Literal["price"] | None: ...
 
 global___AdjustPositionRequest = AdjustPositionRequest
@@ -618,11 +627,14 @@ class Transfer(google.protobuf.message.Message):
     ASSET_FIELD_NUMBER: builtins.int
     AMOUNT_FIELD_NUMBER: builtins.int
     AT_MS_FIELD_NUMBER: builtins.int
+    EVENT_ONLY_FIELD_NUMBER: builtins.int
     account: builtins.str
     asset: builtins.str
     amount: builtins.str
     at_ms: builtins.int
     """The exchange's time in milliseconds since 1970."""
+    event_only: builtins.bool
+    """Only an event has shown it: the verification has found it in no history of the exchange. Since 0.6.0."""
     def __init__(
         self,
         *,
@@ -630,8 +642,9 @@ class Transfer(google.protobuf.message.Message):
         asset: builtins.str = ...,
         amount: builtins.str = ...,
         at_ms: builtins.int = ...,
+        event_only: builtins.bool = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["account", b"account", "amount", b"amount", "asset", b"asset", "at_ms", b"at_ms"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["account", b"account", "amount", b"amount", "asset", b"asset", "at_ms", b"at_ms", "event_only", b"event_only"]) -> None: ...
 
 global___Transfer = Transfer
 
@@ -757,7 +770,7 @@ global___AccountReport = AccountReport
 
 @typing.final
 class VerificationRun(google.protobuf.message.Message):
-    """A list is the trades of one symbol, or the income of a futures account. The balances are compared after the last one."""
+    """A list is the trades of one symbol, or the other movements of the wallet. The balances are compared after the last one."""
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 

@@ -186,7 +186,7 @@ class StatementRequest(google.protobuf.message.Message):
     """A period instead. Without its end it lasts until now, and without its beginning it has the whole journal."""
     to_ms: builtins.int
     revision: builtins.int
-    """Unset: the latest. One that the statement does not have fails with NOT_FOUND."""
+    """Unset: the latest. One that the statement does not have fails with INVALID."""
     def __init__(
         self,
         *,
@@ -249,7 +249,9 @@ class Statement(google.protobuf.message.Message):
     is_final: builtins.bool
     """Whether the period is verified."""
     revision: builtins.int
-    """1, and one more for each correction after the statement was final."""
+    """1, and one more for each correction after the statement was final. After a restore or a recovery the numbers go on from a
+    new thousand, such as 1001.
+    """
     opened_ms: builtins.int
     """The journal has nothing of the time before."""
     verified_ms: builtins.int

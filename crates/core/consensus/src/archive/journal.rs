@@ -12,7 +12,7 @@ use domain::trading::journal::Entry;
 use domain::trading::journal::spans::{Span, Spans};
 use domain::{AccountId, HistoryEvent, HistoryRecord, Serial, State};
 
-use super::{Archive, ArchiveError};
+use super::{Archive, ArchiveError, Records};
 use crate::limits::JOURNAL_SPANS_CACHED_MAX;
 
 /// The extent of the journal at one moment of the state.
@@ -118,22 +118,52 @@ impl Archive {
         Ok(self.read_journal(extent, collector).await?.found)
     }
 
+    /// Returns the time of the entries in lost files, if some of them can be in `period`. A file is lost once
+    /// no peer has sent it for a while.
+    pub async fn lost_period(
+        self: &Arc<Self>,
+        extent: &JournalExtent,
+        period: Range<i64>,
+    ) -> Option<Range<i64>> {
+        if self.shared.metrics.history_files_lost.get() == 0 {
+            return None;
+        }
+
+        let archive = self.clone();
+        let extent = extent.clone();
+        let search = move || {
+            let is_lost = |file| archive.records_of(file).is_err();
+            let mut lost: Option<Range<i64>> = None;
+            for (first_file, span) in extent.spans.iter() {
+                let mut sealed = first_file..=span.last_file.min(extent.open_file - 1);
+                if span.overlaps(period.start, period.end) && sealed.any(is_lost) {
+                    let Range { start, end } = lost.unwrap_or(span.first_ms..span.first_ms);
+                    lost = Some(start.min(span.first_ms)..end.max(span.last_ms.saturating_add(1)));
+                }
+            }
+            lost
+        };
+        self.shared.environment.blocking("read journal", search).await.flatten()
+    }
+
+    fn records_of(&self, file: u64) -> Result<Records, store::Error> {
+        // In a statement of its own, so that the lock is not held: apply needs it to seal a file.
+        let in_memory = self.progress.lock().in_memory(file);
+        if let Some(records) = in_memory {
+            return Ok(records);
+        }
+
+        self.write_sealed()?;
+        Ok(Arc::new(self.read_records(&self.describe_file(file)?)?))
+    }
+
     fn add_file_to(&self, file: u64, reader: &mut impl JournalReader) -> Result<(), store::Error> {
         let known_span = self.journal_spans.lock().get(&file).copied();
         if known_span.is_some_and(|span| span.is_none_or(|span| !reader.needs(file, span))) {
             return Ok(());
         }
 
-        // In a statement of its own, so that the lock is not held: apply needs it to seal a file.
-        let in_memory = self.progress.lock().in_memory(file);
-        let records = match in_memory {
-            Some(records) => records,
-            None => {
-                self.write_sealed()?;
-                Arc::new(self.read_records(&self.describe_file(file)?)?)
-            }
-        };
-
+        let records = self.records_of(file)?;
         for (serial, entries) in records.iter().filter_map(entries_of) {
             entries.iter().for_each(|entry| reader.add(Place { file, serial }, entry));
         }

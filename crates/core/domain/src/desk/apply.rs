@@ -112,8 +112,8 @@ fn dispatch_trading(desk: &mut DeskMut<'_>, action: TradingAction) -> Result<Tra
         TradingAction::EndFlatten { subject, account, residuals, audit } => {
             kill_switch::end_flatten(desk, (&subject, account), residuals, *audit)?
         }
-        TradingAction::AdjustPosition { adjustment, audit } => {
-            books::adjust_position(desk, &adjustment, *audit)?
+        TradingAction::AdjustPosition { adjustment, key, audit } => {
+            books::adjust_position(desk, &adjustment, key, *audit)?
         }
         TradingAction::AcknowledgeLostStop { position, audit } => {
             books::acknowledge_lost_stop(desk, &position, *audit)?
@@ -178,9 +178,10 @@ pub(crate) fn follow_leases(desk: &mut DeskMut<'_>, changed: &BTreeSet<Key>, end
     protection::on(desk, Event::BotsEnded(changed));
 }
 
-/// Follows the beginning of an epoch, which has blocked the leases.
-pub(crate) fn follow_epoch(desk: &mut DeskMut<'_>) {
+/// Follows the beginning of an epoch at `wall_ms`, which has blocked the leases.
+pub(crate) fn follow_epoch(desk: &mut DeskMut<'_>, wall_ms: i64) {
     controls::begin_recovery(desk);
+    journal::note_restore(desk, wall_ms);
     // The bots must come back to a recovered cluster, and get the whole delay for it.
     bots::update_lease_timers(desk, GrantEnd::Ordinary);
 }

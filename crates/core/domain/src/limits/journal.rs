@@ -30,3 +30,14 @@ pub const DELAY_DAYS_MAX: usize = 400;
 
 /// Time for which a list without new entries may stay unverified. It is read once a day.
 pub const IDLE_UNVERIFIED_MS_MAX: i64 = 2 * 86_400_000;
+
+/// Distance between the revisions of a statement in two epochs. A restored cluster does not know how many
+/// revisions the lost one has given, and must not use their numbers again.
+pub const REVISIONS_PER_EPOCH: u32 = 1_000;
+
+/// Number of idempotency keys of position adjustments that are kept. A further one replaces the oldest.
+pub const ADJUSTMENT_KEYS_MAX: usize = 256;
+
+/// Number of accepted findings of balances, of positions, and of orders without their fills, that an account
+/// remembers so that the real rows can replace them. A further one replaces the oldest.
+pub const SUSPENSE_RECORDS_MAX: usize = 256;

@@ -106,7 +106,7 @@ impl Tombstones {
 
     /// Returns the number of tombstones beyond which keys are evicted. Only tests and simulations change it.
     pub(crate) fn capacity(&self) -> usize {
-        self.test_capacity.or(planted::tombstones_max()).unwrap_or(TOMBSTONES_MAX)
+        self.test_capacity.or(planted::limits::TOMBSTONES.get()).unwrap_or(TOMBSTONES_MAX)
     }
 
     /// Returns the number of tombstones that are never removed.

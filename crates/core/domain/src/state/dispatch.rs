@@ -147,8 +147,9 @@ impl State {
                 Answer::Changed(self.raise_level(at, level, wall_ms))
             }
             Action::BeginEpoch { after, share, audit } => {
+                let wall_ms = audit.wall_ms;
                 self.audit(at, *audit)?;
-                self.begin_epoch(at, change, after, share);
+                self.begin_epoch(at, change, after, share, wall_ms);
                 Answer::Changed(true)
             }
         })

@@ -88,10 +88,17 @@ impl State {
 
     /// Begins an epoch after a restore or a recovery. Each recovered node has its own `share` of the epochs,
     /// so that no two grant the same token.
-    pub(super) fn begin_epoch(&mut self, at: Position, change: Change, after: Epoch, share: EpochShare) {
+    pub(super) fn begin_epoch(
+        &mut self,
+        at: Position,
+        change: Change,
+        after: Epoch,
+        share: EpochShare,
+        wall_ms: i64,
+    ) {
         self.clock.epoch = self.clock.epoch.max(after).next(share);
         self.keys.block_leases(change);
-        desk::apply::follow_epoch(&mut self.desk_mut(at));
+        desk::apply::follow_epoch(&mut self.desk_mut(at), wall_ms);
 
         self.recorder().note_new_epoch(share);
         // A blocked lease has no holder, so its bot counts as failed.

@@ -50,6 +50,10 @@ impl Trading {
         let covered_before = self.covered_quantity(key, Total::ZERO, level);
         let newly_covered = covered_after.minus(covered_before);
 
+        if level >= level::JOURNAL && key.holder.strategy().is_none() {
+            self.profits.unassigned_today.entry(key.clone()).or_default();
+        }
+
         // The day gets the difference between the profits before and after the execution, both at the same
         // price.
         let Self { profits, counters, configuration, .. } = self;
@@ -226,7 +230,9 @@ impl Trading {
         if let Some((source, unit_cost)) = source.as_ref().zip(unit_cost)
             && level >= level::ASSIGNED_SALES_KEEP_NO_PROFIT
         {
-            self.uncover_sale(source, quantity.negated(), unit_cost, level);
+            // A strategy's coins were sold for what the exchange has paid, whatever price the strategy gets.
+            let sale_price = target.as_ref().and_then(|_| self.average_price(source));
+            self.uncover_sale(source, quantity.negated(), sale_price.unwrap_or(unit_cost), level);
         }
 
         for (key, change) in [(source, quantity.negated()), (target, quantity)] {
@@ -235,6 +241,12 @@ impl Trading {
                 self.forget_old_fees_if_flat(&key);
             }
         }
+    }
+
+    /// Returns the average price of an open position by the journal, if the account has one.
+    pub(crate) fn average_price(&self, key: &PositionKey) -> Option<Decimal> {
+        let unit_cost = self.journal.books.get(&key.account)?.lots.get(key)?.average()?;
+        unit_cost.divided_by(self.configuration.instrument_of(&key.account, &key.symbol)?.contract_size)
     }
 
     /// Carries the covered coins that a `change` of their position buys back at its `unit_cost` instead of

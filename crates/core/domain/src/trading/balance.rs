@@ -189,14 +189,23 @@ impl Balances {
         }
     }
 
+    /// Returns whether a transfer would change a balance. It counts once: one from before the opening is in
+    /// the opening balances, and a listed one is in the sum.
+    pub(crate) fn counts(&self, transfer: &Transfer) -> bool {
+        transfer.venue_ms >= self.opened_ms
+            && !self.transfers.contains(transfer)
+            && self.has_room_for(&transfer.asset)
+    }
+
     /// Lists a deposit or a withdrawal, and adds it to the balance of its asset.
     fn record_transfer(&mut self, transfer: Transfer) {
-        let Transfer { venue_ms, asset, amount } = transfer.clone();
-
-        // A transfer counts once: one from before the opening is in the opening balances, and a listed one is
-        // in the sum.
-        if venue_ms >= self.opened_ms && self.transfers.insert(transfer) {
-            self.change(&asset, |balance| balance.transfers = balance.transfers.plus(amount));
+        if self.counts(&transfer) {
+            self.change(&transfer.asset, |balance| {
+                balance.transfers = balance.transfers.plus(transfer.amount)
+            });
+        }
+        if transfer.venue_ms >= self.opened_ms {
+            self.transfers.insert(transfer);
         }
 
         // The oldest transfer leaves the list, but stays in the sum.

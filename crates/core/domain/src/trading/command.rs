@@ -5,6 +5,7 @@
 use std::collections::BTreeMap;
 
 use crate::Audit;
+use crate::digest::Hasher;
 use crate::limits::{BLOCK_DETAIL_BYTES_MAX, ELEMENT_BYTES, NAME_BYTES_MAX};
 use crate::orders::id::{OrderId, Tag};
 use crate::orders::intent::PositionSide;
@@ -22,7 +23,8 @@ use crate::trading::ledger::LedgerEntry;
 use crate::trading::market::MarketPrice;
 use crate::trading::mass_cancel::Stage;
 use crate::trading::scope::{Holder, PositionKey, Subject, Unassigned};
-use crate::{AccountId, Decimal, Serial, StrategyId, Symbol, VenueId};
+use crate::trading::total::Total;
+use crate::{AccountId, Decimal, OrderKey, Serial, StrategyId, Symbol, VenueId};
 
 /// Upper bound of a sum as text, with its framing.
 const TOTAL_BYTES: usize = 68;
@@ -75,8 +77,8 @@ pub enum TradingAction {
     Journal { account: AccountId, action: JournalAction },
     /// Ends a finding. That of a balance or a position is booked as an adjustment.
     AcceptFinding { id: Serial, audit: Box<Audit> },
-    /// Moves a quantity between two holders of an account.
-    AdjustPosition { adjustment: Adjustment, audit: Box<Audit> },
+    /// Moves a quantity between two holders of an account. With an idempotency key it does so only once.
+    AdjustPosition { adjustment: Adjustment, key: Option<OrderKey>, audit: Box<Audit> },
     /// Engages a kill switch that a node could not log when it got the request.
     EngageDelayed(DelayedSwitch),
     /// Records one reading of a venue's prices, and values the positions at all of them together. `venue_ms`
@@ -161,6 +163,7 @@ impl TradingAction {
             | Self::SetMode { audit, .. }
             | Self::SetBreaker { audit, .. }
             | Self::TurnBreaker { audit, .. } => 2 * NAME_BYTES_MAX + audit.bytes(),
+            Self::AdjustPosition { key: Some(_), audit, .. } => 9 * NAME_BYTES_MAX + audit.bytes(),
             Self::AdjustPosition { audit, .. } | Self::AcknowledgeLostStop { audit, .. } => {
                 7 * NAME_BYTES_MAX + audit.bytes()
             }
@@ -205,6 +208,22 @@ impl Adjustment {
     /// Returns the position that gets the quantity; `None` for the holdings.
     pub fn target(&self) -> Option<PositionKey> {
         self.to.clone().map(|strategy| self.position_of(Holder::Strategy(strategy)))
+    }
+
+    /// Returns a hash of its fields.
+    pub fn payload(&self) -> u64 {
+        let Self { account, symbol, position_side, from, to, quantity, price } = self;
+        let mut hasher = Hasher::new("adjustment");
+        for name in [account.as_str(), symbol.as_str(), to.as_ref().map_or("", StrategyId::as_str)] {
+            hasher.bytes(name.as_bytes());
+        }
+        hasher.u64(*position_side as u64).option(from.map(|from| from as u64));
+
+        // A sum has one form, so 0.5 and 0.50 are the same. No price is zero.
+        for number in [*quantity, price.unwrap_or_default()] {
+            Total::from(number).feed(&mut hasher);
+        }
+        hasher.finish() as u64
     }
 
     /// Returns the position of a holder in the account, the symbol and the position side of the adjustment.

@@ -222,8 +222,31 @@ impl Configuration {
             return None;
         }
 
-        let owns = |strategy: &&Strategy| strategy.accounts.contains(account) && strategy.may_trade(symbol);
-        self.strategies().find(owns).map(|strategy| &strategy.id)
+        self.candidates(account, symbol).next()
+    }
+
+    /// Returns the *candidates* of a symbol: the strategies that may trade it on an account.
+    pub fn candidates<'a>(
+        &'a self,
+        account: &AccountId,
+        symbol: &Symbol,
+    ) -> impl Iterator<Item = &'a StrategyId> {
+        let may_trade =
+            |strategy: &&Strategy| strategy.accounts.contains(account) && strategy.may_trade(symbol);
+        self.strategies().filter(may_trade).map(|strategy| &strategy.id)
+    }
+
+    /// Returns the position to which restored trades return by themselves: that of the only candidate of
+    /// their symbol. `None` if there are several, and for a position of any other holder.
+    pub fn returned(&self, position: &PositionKey) -> Option<PositionKey> {
+        let PositionKey { account, symbol, holder, .. } = position;
+        if *holder != Holder::Restored || self.instrument_of(account, symbol).is_none() {
+            return None;
+        }
+
+        let mut candidates = self.candidates(account, symbol);
+        let only = candidates.next().filter(|_| candidates.next().is_none())?;
+        Some(position.held_by(Holder::Strategy(only.clone())))
     }
 
     /// Returns the symbols of a futures account that have an owner.

@@ -35,6 +35,13 @@ impl Trading {
         // The holdings are the balance without the positions in this asset. Taking off a sale adds its coins
         // back.
         let mut holdings = balances.of(base).expected();
+
+        // An accepted finding can stand for trades that have not arrived yet, and whose coins are no
+        // holdings.
+        if let Some(books) = self.journal.books.get(&by_hand.account) {
+            holdings = holdings.minus(books.accepted_balances.open(base));
+        }
+
         for key in self.position_keys() {
             if key.account != by_hand.account || self.base_of(key) != Some(base) {
                 continue;

@@ -13,7 +13,8 @@
 //!   [`counters`] has trades, [`market`] the reference prices, [`exposure`] the open orders.
 //! * Accounting: [`execution`] has the fills that [`accounting`] counts into [`profit`] and [`balance`];
 //!   [`position`] lists them. [`holdings`] covers sales by hand, [`fees`] converts fees in a third asset, and
-//!   [`old_fees`] forgives past ones. [`journal`] has a row for each of their changes.
+//!   [`old_fees`] forgives past ones. [`day_loss`] has what loss limits count, and [`journal`] a row for each
+//!   change.
 //! * Futures: [`futures`] has what only futures accounts have: settings, findings of symbols, income and
 //!   margin.
 //! * Protection: [`reserve`] keeps room in full stores, [`lease_loss`] times the absence of a bot,
@@ -41,6 +42,7 @@ pub mod command;
 pub mod configuration;
 pub mod controls;
 pub mod counters;
+pub mod day_loss;
 pub mod delayed_switch;
 pub mod diff;
 pub mod execution;

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use crate::digest::Hasher;
 use crate::limits::FEE_ASSETS_MAX;
 use crate::trading::counters::NotionalKey;
-use crate::trading::scope::{LimitKey, PositionKey};
+use crate::trading::scope::PositionKey;
 use crate::trading::total::Total;
 use crate::trading::venue::Instrument;
 use crate::{AccountId, Asset, Decimal, Symbol};
@@ -27,6 +27,9 @@ pub struct Profits {
     /// has assigned.
     pub sums: BTreeMap<PositionKey, PositionSums>,
     pub today: BTreeMap<NotionalKey, DayProfit>,
+    /// Today's profit of each position whose trades belong to no strategy, from feature level 8 on. Only a
+    /// position that has a row is followed.
+    pub unassigned_today: BTreeMap<PositionKey, Total>,
     /// Today's fees in a third asset that has no price yet. Never zero.
     pub unpriced_fees: BTreeMap<(PositionKey, Asset), Total>,
     /// Base assets of traded symbols that the desk no longer has. Without them a closed position would show
@@ -104,12 +107,6 @@ impl DayProfit {
 }
 
 impl Profits {
-    /// Returns the greatest loss of the day that a limit counts in a quote asset.
-    pub fn loss(&self, limit: &LimitKey, quote: &Asset) -> Total {
-        let key = NotionalKey { limit: limit.clone(), quote: quote.clone() };
-        self.today.get(&key).map_or(Total::ZERO, |day| day.loss())
-    }
-
     /// Adds a change of a position's profit to the day of every limit that covers it. The day's lowest profit
     /// stays until [`Self::keep_lowest`].
     pub(crate) fn add_to_day(&mut self, position: &PositionKey, quote: &Asset, change: Total) {
@@ -120,6 +117,9 @@ impl Profits {
         for key in NotionalKey::all(position, quote) {
             let day = self.today.entry(key).or_default();
             day.now = day.now.plus(change);
+        }
+        if let Some(profit) = self.unassigned_today.get_mut(position) {
+            *profit = profit.plus(change);
         }
     }
 
@@ -151,6 +151,11 @@ impl Profits {
             limit.feed(hasher.bytes(b"day profit").bytes(quote.as_str().as_bytes()));
             now.feed(hasher);
             lowest.feed(hasher);
+        }
+
+        for (key, profit) in &self.unassigned_today {
+            key.feed(hasher.bytes(b"unassigned profit"));
+            profit.feed(hasher);
         }
 
         for ((key, asset), fee) in &self.unpriced_fees {

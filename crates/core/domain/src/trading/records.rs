@@ -31,6 +31,7 @@ use crate::trading::reconciled::{Reconciled, gateway_venue};
 use crate::trading::reserve::Reserves;
 use crate::trading::scope::{PositionKey, Subject};
 use crate::trading::switch::{SwitchNote, Switches};
+use crate::trading::total::Total;
 use crate::trading::venue::Market;
 use crate::{AccountId, Asset, Decimal, Digest, FeatureLevel, LogTime, StrategyId, Symbol, VenueId, level};
 
@@ -150,6 +151,7 @@ impl Trading {
         if day > before {
             self.counters.roll(day);
             self.profits.today.clear();
+            self.profits.unassigned_today.values_mut().for_each(|profit| *profit = Total::ZERO);
             self.profits.unpriced_fees.clear();
         }
 

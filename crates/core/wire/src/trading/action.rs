@@ -84,8 +84,8 @@ pub(crate) fn trading_kind(action: &TradingAction) -> kind::Action {
                 audit: Some((&**audit).into()),
             })
         }
-        TradingAction::AdjustPosition { adjustment, audit } => {
-            kind::Action::AdjustPosition(position::message(adjustment, audit))
+        TradingAction::AdjustPosition { adjustment, key, audit } => {
+            kind::Action::AdjustPosition(position::message(adjustment, key.as_ref(), audit))
         }
         TradingAction::AcknowledgeLostStop { position, audit } => {
             kind::Action::AcknowledgeLostStop(protection::message(position, audit))

@@ -1,10 +1,13 @@
 //! Conversions of the journal: its commands, its entries in the history, and its row in a snapshot.
 
-use domain::orders::FillKey;
+use std::collections::BTreeMap;
+
+use domain::orders::{FillKey, OrderId};
 use domain::trading::command::TradingAction;
 use domain::trading::configuration::Day;
 use domain::trading::execution::{Execution, ExecutionChange};
-use domain::trading::journal::books::Accepted;
+use domain::trading::journal::acceptances::{Acceptances, Accepted};
+use domain::trading::journal::books::{KeyedAdjustment, Restore};
 use domain::trading::journal::command::Assignment;
 use domain::trading::journal::entry::{
     BalanceChange, BookedPayment, BookedTrade, Closing, PositionChange, Sums,
@@ -15,8 +18,8 @@ use domain::trading::journal::spans::{Span, Spans};
 use domain::trading::journal::{
     Books, Entry, Journal, JournalAction, Kind, List, Movement, Payment, Trade, Verified,
 };
-use domain::trading::{Market, PositionKey, Unassigned};
-use domain::{AccountId, Asset};
+use domain::trading::{Market, PositionKey, Total, Unassigned};
+use domain::{AccountId, Asset, Epoch, OrderKey};
 use lean_string::LeanString;
 
 use crate::error::required_field;
@@ -103,13 +106,13 @@ impl Stored<Option<entry::Movement>> for Movement {
 impl Stored<LeanString> for List {
     fn store(&self) -> LeanString {
         match self {
-            Self::Income => LeanString::new(),
+            Self::Wallet => LeanString::new(),
             Self::Trades(symbol) => symbol.store(),
         }
     }
 
     fn load(what: &'static str, name: LeanString) -> Result<Self, DecodeError> {
-        if name.is_empty() { Ok(Self::Income) } else { Stored::load(what, name).map(Self::Trades) }
+        if name.is_empty() { Ok(Self::Wallet) } else { Stored::load(what, name).map(Self::Trades) }
     }
 }
 
@@ -143,12 +146,25 @@ impl Stored<Vec<row::Span>> for Spans {
     }
 }
 
+impl<Subject, Rows> Stored<Vec<Rows>> for Acceptances<Subject>
+where
+    BTreeMap<(Subject, i64), Accepted>: Stored<Vec<Rows>>,
+{
+    fn store(&self) -> Vec<Rows> {
+        self.0.store()
+    }
+
+    fn load(what: &'static str, rows: Vec<Rows>) -> Result<Self, DecodeError> {
+        Stored::load(what, rows).map(Self)
+    }
+}
+
 stored_enum! { Kind as RowKind { Opening, Trade, Fee, Funding, Transfer, Suspense, Assignment } }
 
 stored! {
-    Verified as command::Verified { list, from_ms, to_ms, read_at, trades, payments, doubt, run }
+    Verified as command::Verified { list, from_ms, to_ms, read_at, trades, payments, event_only, doubt, run }
     Compared as log::Compared { venue_ms, wall_ms, valid_ms, pending_assets, pending_symbols }
-    Doubt as log::Doubt { id, from_ms, to_ms, has_unlisted, has_unreadable }
+    Doubt as log::Doubt { id, from_ms, to_ms, has_unlisted, has_unreadable, has_lost }
 
     Entry as log::JournalEntry { number, account, booked_ms, final_ms, movement }
     BookedTrade as entry::BookedTrade { trade, base, quote, effect }
@@ -167,7 +183,7 @@ stored! {
     FillKey as trade::FillKey { trade, venue_order_id }
     Payment as log::Payment { income, is_reversal }
 
-    Journal as log::JournalRow { last_number, spans, books }
+    Journal as log::JournalRow { last_number, spans, books, adjustments }
 }
 
 stored_map! {
@@ -175,15 +191,18 @@ stored_map! {
     AccountId => Books as row::Books {
         account => {
             opened_ms, lots, suspense, accepted_balances, accepted_positions, unassigned, lists, final_ms, delays,
-            compared, run
+            compared, run, event_only, restores, stand_ins
         }
     }
+    OrderKey => KeyedAdjustment as row::Adjustment { key => { serial, payload } }
+    Epoch => Restore as row::Restore { epoch => { wall_ms, final_ms, last_number } }
     Day => Delay as row::Delay { day => { from_ms, to_ms } }
     PositionKey => Lot as log::LotRow { position => { quantity, cost } }
-    Asset => Accepted as row::AcceptedBalance { asset => { at_ms, covers_ms, price } }
-    PositionKey => Accepted as row::AcceptedPosition { position => { at_ms, covers_ms, price } }
+    (Asset, i64) => Accepted as row::AcceptedBalance { asset, covers_ms => { at_ms, price, open } }
+    (PositionKey, i64) => Accepted as row::AcceptedPosition { position, covers_ms => { at_ms, price, open } }
+    OrderId => Total as row::StandIn { order => quantity }
     PositionKey => i64 as row::Unassigned { position => traded_ms }
     List => Progress as row::Progress {
-        list => { from_ms, to_ms, latest_ms, waiting_ms, is_requested, doubt, accepted_ms }
+        list => { from_ms, to_ms, latest_ms, waiting_ms, is_requested, doubt, accepted_ms, unread_ms }
     }
 }

@@ -10,7 +10,7 @@ use domain::trading::command::{Adjustment, TradingAction};
 use domain::trading::counters::NotionalKey;
 use domain::trading::profit::{DayProfit, PositionSums};
 use domain::trading::{Holder, PositionKey, Total, Unassigned};
-use domain::{AccountId, Asset, Audit, Symbol};
+use domain::{AccountId, Asset, Audit, OrderKey, Symbol};
 use lean_string::{LeanString, ToLeanString};
 
 use crate::error::required_field;
@@ -22,7 +22,7 @@ use crate::stored::{Stored, stored_map};
 use crate::{DecodeError, log};
 
 /// Encodes the command by which an operator adjusts a position.
-pub(crate) fn message(adjustment: &Adjustment, audit: &Audit) -> log::AdjustPosition {
+pub(crate) fn message(adjustment: &Adjustment, key: Option<&OrderKey>, audit: &Audit) -> log::AdjustPosition {
     let Adjustment { account, symbol, position_side, from, to, quantity, price } = adjustment;
     log::AdjustPosition {
         account: account.to_lean_string(),
@@ -35,13 +35,15 @@ pub(crate) fn message(adjustment: &Adjustment, audit: &Audit) -> log::AdjustPosi
         to: to.as_ref().map(ToLeanString::to_lean_string),
         quantity: decimal_text(quantity),
         price: price.as_ref().map(decimal_text),
+        key: key.map(ToLeanString::to_lean_string),
         audit: Some(audit.into()),
     }
 }
 
 /// Decodes the command by which an operator adjusts a position.
 pub(crate) fn action_of(message: log::AdjustPosition) -> Result<TradingAction, DecodeError> {
-    let log::AdjustPosition { account, symbol, position_side, from, to, quantity, price, audit } = message;
+    let log::AdjustPosition { account, symbol, position_side, from, to, quantity, price, key, audit } =
+        message;
     let adjustment = Adjustment {
         account: parse_stored("AdjustPosition.account", &account)?,
         symbol: parse_stored("AdjustPosition.symbol", &symbol)?,
@@ -54,7 +56,8 @@ pub(crate) fn action_of(message: log::AdjustPosition) -> Result<TradingAction, D
         quantity: decimal_of("AdjustPosition.quantity", &quantity)?,
         price: decimal_option_of("AdjustPosition.price", price)?,
     };
-    Ok(TradingAction::AdjustPosition { adjustment, audit: audit_of("AdjustPosition.audit", audit)? })
+    let key = parse_stored_option("AdjustPosition.key", key)?;
+    Ok(TradingAction::AdjustPosition { adjustment, key, audit: audit_of("AdjustPosition.audit", audit)? })
 }
 
 pub(super) fn position_rows(positions: &BTreeMap<PositionKey, Total>) -> Vec<log::PositionRow> {
@@ -73,6 +76,7 @@ pub(super) fn positions_of(rows: Vec<log::PositionRow>) -> Result<BTreeMap<Posit
 
 stored_map! {
     (PositionKey, Asset) => Total as log::UnpricedFeeRow { key, asset => amount }
+    PositionKey => Total as log::UnassignedProfitRow { key => profit }
     (AccountId, Symbol) => Asset as log::FormerBaseRow { account, symbol => base }
     PositionKey => PositionSums as log::PositionSumsRow { key => { cost, fees, price, income } }
     NotionalKey => DayProfit as log::DayProfitRow { NotionalKey { limit, quote } => { now, lowest } }

@@ -178,6 +178,7 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
         market_prices: market_prices.0.store(),
         position_sums: profits.sums.store(),
         day_profits: profits.today.store(),
+        unassigned_profits: profits.unassigned_today.store(),
         unpriced_fees: profits.unpriced_fees.store(),
         former_bases: profits.former_bases.store(),
         balances: balances.store(),
@@ -228,6 +229,7 @@ pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeE
     let profits = Profits {
         sums: Stored::load("TradingRow.position_sums", row.position_sums)?,
         today: Stored::load("TradingRow.day_profits", row.day_profits)?,
+        unassigned_today: Stored::load("TradingRow.unassigned_profits", row.unassigned_profits)?,
         unpriced_fees: Stored::load("TradingRow.unpriced_fees", row.unpriced_fees)?,
         former_bases: Stored::load("TradingRow.former_bases", row.former_bases)?,
     };

@@ -2,7 +2,7 @@
 
 use domain::AccountId;
 use domain::trading::Trading;
-use domain::trading::balance::{Balances, Transfer};
+use domain::trading::balance::Balances;
 use domain::trading::futures::margin::{AssetMargin, Margins};
 use wire::v1;
 
@@ -11,16 +11,16 @@ use super::finding;
 pub(super) fn list(trading: &Trading, accounts: &[&AccountId], wall_ms: i64) -> v1::BalancesResponse {
     let mut shown = v1::BalancesResponse::default();
     for (account, balances) in trading.balances.iter().filter(|(account, _)| accounts.contains(account)) {
-        let compared = trading.journal.books.get(account).and_then(|books| books.compared.as_ref());
+        let books = trading.journal.books.get(account);
+        let compared = books.and_then(|books| books.compared.as_ref());
         let is_stale = compared.is_some_and(|compared| compared.is_stale(wall_ms));
         shown.balances.extend(balances_of(account, balances, is_stale));
-        shown.transfers.extend(balances.transfers.iter().map(|Transfer { venue_ms, asset, amount }| {
-            v1::Transfer {
-                account: account.to_string(),
-                asset: asset.to_string(),
-                amount: amount.to_string(),
-                at_ms: *venue_ms,
-            }
+        shown.transfers.extend(balances.transfers.iter().map(|transfer| v1::Transfer {
+            account: account.to_string(),
+            asset: transfer.asset.to_string(),
+            amount: transfer.amount.to_string(),
+            at_ms: transfer.venue_ms,
+            event_only: books.is_some_and(|books| books.event_only.contains(transfer)),
         }));
     }
 

@@ -95,7 +95,7 @@ fn of_symbol(id: Serial, SymbolFinding { symbol, kind }: &SymbolFinding) -> v1::
 }
 
 /// Converts a doubt about a list of the exchange, which restricts nothing.
-fn of_list(list: &List, Doubt { id, from_ms, to_ms, has_unlisted, .. }: Doubt) -> v1::Finding {
+fn of_list(list: &List, Doubt { id, from_ms, to_ms, has_unlisted, has_lost, .. }: Doubt) -> v1::Finding {
     let period = format!("from {} to {}", text::rfc3339_clamped(from_ms), text::rfc3339_clamped(to_ms));
     let (kind, what) = if has_unlisted {
         (
@@ -103,6 +103,11 @@ fn of_list(list: &List, Doubt { id, from_ms, to_ms, has_unlisted, .. }: Doubt) -
             format!(
                 "the journal has {list} {period} that the exchange does not list: it was reset, or has forgotten them"
             ),
+        )
+    } else if has_lost {
+        (
+            "history_lost",
+            format!("{list} {period} are not verified, because a history file with that time is lost"),
         )
     } else {
         (

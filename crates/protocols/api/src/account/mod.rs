@@ -150,11 +150,12 @@ impl AccountService for Accounts {
     ) -> Result<Response<v1::AdjustPositionResponse>, Status> {
         let id = WriteId::of(Method::AccountAdjustPosition, &request);
         let request = request.into_inner();
-        let adjustment = position::adjustment(&request)?;
+        let (adjustment, key) = position::adjustment(&request)?;
         let audit = self.audit("position adjust", position::audit_subject(&adjustment), request.reason)?;
         self.read(|state, _| position::check(state, &adjustment)).await?;
 
-        let action = TradingAction::AdjustPosition { adjustment: adjustment.clone(), audit };
+        let action =
+            TradingAction::AdjustPosition { adjustment: adjustment.clone(), key: key.clone(), audit };
         let (header, answer) = propose_trading(&self.replica, &id, action).await?;
 
         // The reply shows the positions from the local state, which should have the adjustment by then.
@@ -162,12 +163,14 @@ impl AccountService for Accounts {
         let state = self.replica.local();
         let positions = position::in_symbol(&state, &adjustment.account, &adjustment.symbol);
         match answer {
-            TradingAnswer::Switched(SwitchResult::Changed) => {
+            TradingAnswer::Switched(_) => {
                 let positions = position::all_to_wire(&state, positions);
                 Ok(Response::new(v1::AdjustPositionResponse { header: Some(header), positions }))
             }
-            // The source of the adjustment does not hold the quantity.
-            TradingAnswer::Stale => Err(position::not_held(&adjustment, &positions)),
+            TradingAnswer::Stale => {
+                let taken_key = key.and_then(|key| position::taken_key(&state, &key, &adjustment));
+                Err(taken_key.unwrap_or_else(|| position::not_held(&adjustment, &positions)))
+            }
             TradingAnswer::Unknown => {
                 Err(Reason::UnknownName.status("the account or the strategy was just removed"))
             }

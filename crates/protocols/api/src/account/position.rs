@@ -8,7 +8,7 @@ use domain::trading::futures::margin::{MarginView, PositionMargin};
 use domain::trading::position::Position;
 use domain::trading::{Holder, PositionKey};
 use domain::trading::{Subject, Total, Unassigned};
-use domain::{AccountId, Decimal, State, StrategyId, Symbol};
+use domain::{AccountId, Decimal, OrderKey, State, StrategyId, Symbol};
 use tonic::Status;
 use wire::v1;
 
@@ -84,7 +84,9 @@ pub(super) fn acknowledged(request: &v1::AcknowledgeLostStopRequest) -> Result<P
 }
 
 /// Parses an adjustment, which moves a quantity from one holder to another.
-pub(super) fn adjustment(request: &v1::AdjustPositionRequest) -> Result<Adjustment, Status> {
+pub(super) fn adjustment(
+    request: &v1::AdjustPositionRequest,
+) -> Result<(Adjustment, Option<OrderKey>), Status> {
     let mut faults = RequestErrors::default();
     let account = faults.parse("account", &request.account);
     let symbol = faults.parse("symbol", &request.symbol);
@@ -112,10 +114,11 @@ pub(super) fn adjustment(request: &v1::AdjustPositionRequest) -> Result<Adjustme
         faults.add_error("price", "must be above zero");
     }
     let position_side = position_side(request.position_side, &mut faults);
+    let key = faults.optional("key", request.key.as_ref());
     faults.into_result(Reason::Invalid)?;
 
     let ((account, symbol), quantity) = account.zip(symbol).zip(quantity).expect("the request has no errors");
-    Ok(Adjustment { account, symbol, position_side, from, to, quantity, price })
+    Ok((Adjustment { account, symbol, position_side, from, to, quantity, price }, key))
 }
 
 /// Rejects an adjustment with an unknown name, with the wrong side for the account's position mode, or for a
@@ -181,6 +184,14 @@ pub(super) fn audit_subject(
     let at = price.map(|price| format!(" at {price}")).unwrap_or_default();
     let symbol = name(symbol, *position_side);
     format!("{quantity} {symbol}{at} on account {account}, from {} to {to}", source(*from))
+}
+
+/// Returns the refusal for an adjustment under the idempotency key of another one.
+pub(super) fn taken_key(state: &State, key: &OrderKey, adjustment: &Adjustment) -> Option<Status> {
+    let first = state.trading().journal.adjustments.get(key)?;
+    (first.payload != adjustment.payload()).then(|| {
+        Reason::DuplicateKey.status(format!("key: {key} belongs to another adjustment; use a new key"))
+    })
 }
 
 /// Returns the refusal for an adjustment whose source does not hold the quantity.

@@ -6,6 +6,7 @@
 //!
 //! A *closed* account or symbol takes no new orders, or for some causes only reducing ones.
 
+use std::collections::BTreeSet;
 use std::fmt::Display;
 
 use domain::desk::protection;
@@ -17,6 +18,7 @@ use domain::trading::journal::Books;
 use domain::trading::journal::progress::Compared;
 use domain::trading::{BlockCause, Holder, PositionKey, Trading};
 use domain::{AccountId, Asset, State, Symbol, level};
+use planted::Bug;
 use wire::v1;
 
 use super::{assignment, finding, position};
@@ -89,7 +91,7 @@ fn totals(balances: Option<&Balances>, books: Option<&Books>, wall_ms: i64) -> O
     // A difference becomes a finding only if it lasts. From then on `findings` lists it.
     let pending = match books.map(|books| &books.compared) {
         Some(None) => return not_compared("the balances have not been compared yet".into()),
-        Some(Some(compared)) if compared.is_stale(wall_ms) => {
+        Some(Some(compared)) if compared.is_stale(wall_ms) && !planted::is_active(Bug::AgreesOnOldTotals) => {
             let since = text::rfc3339_clamped(compared.wall_ms);
             return not_compared(format!(
                 "the leader has not been able to read the account at its exchange since {since}"
@@ -229,7 +231,7 @@ fn cancel_except_stops(state: &State, account: &AccountId, first: OrderId) -> St
 fn unassigned_positions(state: &State, account: &AccountId) -> Vec<v1::Discrepancy> {
     let trading = state.trading();
     let mut lines = Vec::new();
-    for key in trading.counters.positions.keys().filter(|key| key.account == *account) {
+    for key in BTreeSet::from_iter(trading.position_keys().filter(|key| key.account == *account)) {
         let (code, source, from) = match key.holder {
             Holder::ByHand => ("by_hand", "trades by hand", "by-hand"),
             Holder::Restored => ("restored_position", "orders from after the backup", "restored"),

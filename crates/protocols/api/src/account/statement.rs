@@ -10,11 +10,13 @@ use std::sync::Arc;
 use consensus::archive::{JournalExtent, JournalReader, Place};
 use consensus::{Archive, ArchiveError};
 use domain::desk::journal::{closing_prices, present_sums};
+use domain::trading::journal::books::Restore;
+use domain::trading::journal::revisions::Revisions;
 use domain::trading::journal::spans::Span;
 use domain::trading::journal::statement::{Base, PositionResult, Statement};
 use domain::trading::journal::{Entry, Kind, Movement};
 use domain::trading::{Configuration, Day, Holder, PositionKey, Total, fee_rate};
-use domain::{AccountId, Asset, Decimal, State, Symbol};
+use domain::{AccountId, Asset, Decimal, Epoch, State, Symbol};
 use tonic::Status;
 use wire::v1;
 
@@ -30,6 +32,7 @@ pub(super) struct Request {
     account: AccountId,
     period: Range<i64>,
     revision: Option<u32>,
+    restores: BTreeMap<Epoch, Restore>,
     configuration: Arc<Configuration>,
     extent: JournalExtent,
     opened_ms: i64,
@@ -75,6 +78,7 @@ impl Request {
         Ok(Self {
             period,
             revision: request.revision,
+            restores: books.restores.clone(),
             configuration,
             extent: JournalExtent::of(state),
             opened_ms: books.opened_ms,
@@ -89,21 +93,24 @@ impl Request {
         let closing = self.closing_of_last_day(archive).await.map_err(|error| from_archive(&error))?;
         let start = closing.as_ref().unwrap_or(&self.present);
 
+        let revisions = Revisions::new(self.period.end, &self.restores, self.revision);
         let reader = Reader {
             account: self.account.clone(),
             first_file: self.extent.first_file_from(self.period.start),
             base_file: start.file,
-            statement: Statement::new(self.period.start, self.period.end, start.base.clone(), self.revision),
+            statement: Statement::new(self.period.start, self.period.end, start.base.clone(), revisions),
         };
         let read = archive.read_journal(&self.extent, reader).await;
         let statement = read.map_err(|error| from_archive(&error))?.statement;
 
-        match self.revision {
-            Some(wanted) if wanted > statement.revision => Err(Reason::Invalid.status(format!(
-                "revision: must be at most {}, the latest of this statement",
-                statement.revision
+        let found = statement.revisions.number;
+        match self.revision.filter(|wanted| *wanted != found) {
+            Some(_) if self.restores.is_empty() => Err(Reason::Invalid
+                .status(format!("revision: must be at most {found}, the latest of this statement"))),
+            Some(wanted) => Err(Reason::Invalid.status(format!(
+                "revision: {wanted} does not exist yet, or was lost in a restore; the nearest is {found}"
             ))),
-            _ => Ok(self.to_wire(&statement, &start.prices)),
+            None => Ok(self.to_wire(&statement, &start.prices)),
         }
     }
 
@@ -133,8 +140,8 @@ impl Request {
             to_ms: statement.to_ms,
             is_final: self.opened_ms < statement.to_ms
                 && self.verified_ms.min(Some(self.final_ms)) >= Some(statement.to_ms),
-            revision: statement.revision,
-            corrections: statement.corrections.values().copied().collect(),
+            revision: statement.revisions.number,
+            corrections: statement.revisions.corrections.values().copied().collect(),
             opened_ms: self.opened_ms,
             verified_ms: self.verified_ms,
             cost_method: "moving average".into(),

@@ -142,7 +142,7 @@ async fn adjust_strategy(fixture: &Fixture, strategy: &str, quantity: &str) {
         quantity: name(quantity),
         price: Some(name("100")),
     };
-    fixture.trading(TradingAction::AdjustPosition { adjustment, audit: audit() }).await;
+    fixture.trading(TradingAction::AdjustPosition { adjustment, key: None, audit: audit() }).await;
 }
 
 /// Places an order that the exchange confirms, and returns its id.

@@ -41,7 +41,7 @@ impl Fixture {
             quantity: name(quantity),
             price: Some(name("100")),
         };
-        self.trading(TradingAction::AdjustPosition { adjustment, audit: audit() }).await;
+        self.trading(TradingAction::AdjustPosition { adjustment, key: None, audit: audit() }).await;
     }
 }
 

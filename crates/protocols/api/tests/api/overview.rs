@@ -107,7 +107,7 @@ impl Desk {
             price: None,
             position_side: PositionSide::Both,
         };
-        self.fixture.trading(TradingAction::AdjustPosition { adjustment, audit: audit() }).await;
+        self.fixture.trading(TradingAction::AdjustPosition { adjustment, key: None, audit: audit() }).await;
     }
 
     async fn price(&self, symbol: &str, price: &str, age_ms: u64) {

@@ -197,8 +197,7 @@ impl Run {
             |table: &Table| self.model.books.positions.keys().any(|place| table.covers(*place));
         for table in tables.filter(has_position) {
             let key = NAMES.table(table);
-            let found =
-                [trading.counters.notional(&key, &NAMES.quote), trading.profits.loss(&key, &NAMES.quote)];
+            let found = [trading.counters.notional(&key, &NAMES.quote), trading.day_loss(&key, &NAMES.quote)];
             let day = self.model.books.today(table);
             if found != [day.notional, day.loss].map(|sum| Total::from(money(sum))) {
                 let notional = Money(day.notional);

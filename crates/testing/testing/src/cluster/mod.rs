@@ -221,8 +221,9 @@ impl Cluster {
         let tasks = Arc::default();
         let alive = Arc::new(AtomicBool::new(false));
         let environment = self.environment(id, &tasks, &alive);
+        let audit = Audit { wall_ms: environment.clock.wall_ms(), ..audit() };
         let stopped = StoppedNode::open(self.disks[&id].mount(), self.log_options(), environment)?;
-        Ok(stopped.recover(member(id).contact(), audit()).await?)
+        Ok(stopped.recover(member(id).contact(), audit).await?)
     }
 
     /// Stores the new address of another member at a stopped node, as `tenure member update --config` does.

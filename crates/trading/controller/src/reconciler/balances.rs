@@ -205,6 +205,14 @@ impl Reconciler<'_> {
                 Judgement::Pending | Judgement::AwaitsWallet => continue,
                 Judgement::Agrees => {}
                 Judgement::Book(transfers) => {
+                    // They explain the statement of the mismatch, and the present one can lack later ones
+                    // too.
+                    let booked: Total = transfers.iter().map(|transfer| transfer.amount).sum();
+                    let explained = [booked, booked.plus(comparison.finding_amount(asset))];
+                    if !comparison.possible_differences(asset).iter().any(|it| explained.contains(it)) {
+                        raised.push((asset, None));
+                    }
+
                     for transfer in transfers {
                         // The transfer's event can still arrive, and must not book it again.
                         self.progress.lock().booked.note(&transfer, statement.asked_ms);

@@ -38,7 +38,7 @@ impl Reconciler<'_> {
             drop(reservation);
 
             if unreadable > 0 {
-                self.request_verification(List::Income);
+                self.request_verification(List::Wallet);
             }
             self.record_futures(self.new_income(income)).await?;
             self.record_income_read_to(read_to_ms).await?;

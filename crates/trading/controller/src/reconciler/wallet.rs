@@ -3,7 +3,7 @@
 //!
 //! Events and histories share no id, and differ in their times. So an entry is booked only if the log has no
 //! transfer of its amount, and if it explains the difference exactly, alone or with its neighbours in time.
-//! An entry must never create a difference.
+//! The [`verification`](super::verification) books the entries that make no difference of their own.
 
 use std::collections::BTreeSet;
 
@@ -16,7 +16,8 @@ use venue::WalletEntry;
 
 use super::Reconciler;
 use crate::limits::{
-    WALLET_HISTORY_AGE_MAX, WALLET_HISTORY_AGE_MAX_ADJUSTED, WALLET_INTERVAL, WALLET_PAUSE, WALLET_TIMEOUT,
+    WALLET_EVENT_SKEW_MS_MAX, WALLET_HISTORY_AGE_MAX, WALLET_HISTORY_AGE_MAX_ADJUSTED, WALLET_INTERVAL,
+    WALLET_PAUSE, WALLET_TIMEOUT,
 };
 
 /// The histories of an account, as this leader has last read them.
@@ -93,41 +94,52 @@ impl Wallet {
         logged: &Balances,
     ) -> Option<Vec<Transfer>> {
         let from_ms = earliest_bookable_ms(asset, differs_since_ms, logged);
-        let mut unlogged = self.unlogged(asset, logged);
+        let mut unlogged = pair(&self.entries, self.since_ms, asset, logged).unlogged;
         unlogged.retain(|entry| entry.transfer.venue_ms >= from_ms);
-
-        // The amount of an entry may or may not include its fee, so both readings are tried.
-        for are_fees_separate in [true, false] {
-            let transfers: Vec<Transfer> =
-                unlogged.iter().map(|entry| transfer_of(entry, are_fees_separate)).collect();
-            if let Some(neighbours) = neighbours_with_sum(&transfers, amounts) {
-                return Some(with_distinct_times(neighbours, logged));
-            }
-        }
-        None
+        explain_by(&unlogged, amounts, logged)
     }
+}
 
-    /// Returns the entries of an asset that remain when each logged transfer has taken the nearest one of its
-    /// amount.
-    fn unlogged(&self, asset: &Asset, logged: &Balances) -> Vec<&WalletEntry> {
-        let mut entries: Vec<&WalletEntry> =
-            self.entries.iter().filter(|entry| entry.transfer.asset == *asset).collect();
+/// The entries and the logged transfers of an asset that have no partner on the other side.
+pub(super) struct Unpaired<'a> {
+    pub(super) unlogged: Vec<&'a WalletEntry>,
+    pub(super) unlisted: Vec<&'a Transfer>,
+}
 
-        for transfer in &logged.transfers {
-            if transfer.asset != *asset || transfer.venue_ms < self.since_ms {
-                continue;
-            }
+/// Pairs the logged transfers of an asset with the `entries` of the histories, which begin at `since_ms`.
+/// Each transfer takes the nearest entry of its amount, with or without the fee.
+pub(super) fn pair<'a>(
+    entries: &'a [WalletEntry],
+    since_ms: i64,
+    asset: &Asset,
+    logged: &'a Balances,
+) -> Unpaired<'a> {
+    let mut unlogged = Vec::from_iter(entries.iter().filter(|entry| entry.transfer.asset == *asset));
+    let mut unlisted = Vec::new();
 
-            let equal = entries.iter().enumerate().filter(|(_, entry)| {
-                [entry.transfer.amount, entry.transfer.amount.minus(entry.fee)].contains(&transfer.amount)
-            });
-            let nearest = equal.min_by_key(|(_, entry)| entry.transfer.venue_ms.abs_diff(transfer.venue_ms));
-            if let Some((index, _)) = nearest {
-                entries.remove(index);
-            }
+    for transfer in logged.transfers.iter().filter(|it| it.asset == *asset && it.venue_ms >= since_ms) {
+        let equal = unlogged.iter().enumerate().filter(|(_, entry)| {
+            [entry.transfer.amount, entry.transfer.amount.minus(entry.fee)].contains(&transfer.amount)
+        });
+        match equal.min_by_key(|(_, entry)| entry.transfer.venue_ms.abs_diff(transfer.venue_ms)) {
+            Some((index, _)) => _ = unlogged.remove(index),
+            None => unlisted.push(transfer),
         }
-        entries
     }
+    Unpaired { unlogged, unlisted }
+}
+
+/// Returns the transfers of neighbouring entries whose sum is one of `amounts`.
+pub(super) fn explain_by(
+    entries: &[&WalletEntry],
+    amounts: &BTreeSet<Total>,
+    logged: &Balances,
+) -> Option<Vec<Transfer>> {
+    // The amount of an entry may or may not include its fee, so both readings are tried.
+    [true, false].into_iter().find_map(|are_fees_separate| {
+        let transfers = Vec::from_iter(entries.iter().map(|entry| transfer_of(entry, are_fees_separate)));
+        Some(with_distinct_times(neighbours_with_sum(&transfers, amounts)?, logged))
+    })
 }
 
 /// Returns the time before which an entry may be in the log's sums, although the log lists no transfer for
@@ -151,7 +163,7 @@ fn earliest_bookable_ms(asset: &Asset, differs_since_ms: i64, logged: &Balances)
 }
 
 /// Returns the change of the balance by an entry. A separate fee is taken in addition to its amount.
-fn transfer_of(entry: &WalletEntry, is_fee_separate: bool) -> Transfer {
+pub(super) fn transfer_of(entry: &WalletEntry, is_fee_separate: bool) -> Transfer {
     let fee = if is_fee_separate { entry.fee } else { Total::ZERO };
     Transfer { amount: entry.transfer.amount.minus(fee), ..entry.transfer.clone() }
 }
@@ -173,7 +185,7 @@ fn neighbours_with_sum<'a>(transfers: &'a [Transfer], amounts: &BTreeSet<Total>)
 
 /// Moves equal transfers apart by a millisecond: the log would count them once, and a history can have whole
 /// seconds.
-fn with_distinct_times(transfers: &[Transfer], logged: &Balances) -> Vec<Transfer> {
+pub(super) fn with_distinct_times(transfers: &[Transfer], logged: &Balances) -> Vec<Transfer> {
     let mut distinct = Vec::new();
     for mut transfer in transfers.iter().cloned() {
         while logged.transfers.contains(&transfer) || distinct.contains(&transfer) {
@@ -191,6 +203,14 @@ impl BookedTransfers {
             self.0.remove(0);
         }
         self.0.push(Transfer { venue_ms: now_ms, ..transfer.clone() });
+    }
+
+    /// Notes the transfers that the log has at a take-over, as far as their events can still arrive. The log
+    /// does not say which of them an earlier leader has booked from the histories. If an event of the same
+    /// amount is then passed over, the comparison of balances books its entry.
+    pub(super) fn taken_over(logged: &Balances) -> Self {
+        let until_ms = |transfer: &Transfer| transfer.venue_ms.saturating_add(WALLET_EVENT_SKEW_MS_MAX);
+        Self(logged.transfers.iter().map(|it| Transfer { venue_ms: until_ms(it), ..it.clone() }).collect())
     }
 
     /// Returns whether an event is that of a booked transfer. Each transfer has one event.
@@ -217,6 +237,7 @@ mod tests {
         let entries = entries.iter().map(|(venue_ms, amount, fee)| WalletEntry {
             transfer: transfer(*venue_ms, amount),
             fee: fee.parse().unwrap(),
+            certain_since_ms: None,
         });
         let wallet = Wallet { entries: entries.collect(), ..Wallet::default() };
         wallet.explain(&"BTC".parse().unwrap(), &[amount.parse().unwrap()].into(), 3_600_000, logged)
@@ -274,5 +295,13 @@ mod tests {
         assert!(!booked.claim(&transfer(20_001, "5")), "a later deposit");
         assert!(booked.claim(&transfer(140, "5")));
         assert!(!booked.claim(&transfer(150, "5")));
+    }
+
+    #[test]
+    fn late_event_is_claimed_by_the_next_leader() {
+        let logged = Balances { transfers: [transfer(1_000, "5")].into(), ..Balances::default() };
+        let mut booked = BookedTransfers::taken_over(&logged);
+        assert!(!booked.claim(&transfer(1_001 + WALLET_EVENT_SKEW_MS_MAX, "5")), "a later deposit");
+        assert!(booked.claim(&transfer(1_000 + WALLET_EVENT_SKEW_MS_MAX, "5")));
     }
 }

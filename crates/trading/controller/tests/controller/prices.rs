@@ -193,7 +193,11 @@ async fn hold(harness: &Harness, symbol: &str, quantity: &str) {
         price: None,
     };
     harness
-        .propose(Action::Trading(Box::new(TradingAction::AdjustPosition { adjustment, audit: audit() })))
+        .propose(Action::Trading(Box::new(TradingAction::AdjustPosition {
+            adjustment,
+            key: None,
+            audit: audit(),
+        })))
         .await;
 }
 
@@ -221,7 +225,7 @@ async fn hedge_has_no_loss_between_symbols() {
         let account = LimitKey { owner: Owner::Account(parse("main")), symbol: None };
         let of_symbol = LimitKey { symbol: Some(parse("BTCUSDT")), ..account.clone() };
         let state = harness.leading().await.local();
-        let losses = [account, of_symbol].map(|limit| state.trading().profits.loss(&limit, &parse("USDT")));
+        let losses = [account, of_symbol].map(|limit| state.trading().day_loss(&limit, &parse("USDT")));
         assert_eq!(losses, [parse("0"), parse("60")], "{quantity} ETH");
     }
 }

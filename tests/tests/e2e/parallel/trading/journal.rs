@@ -53,6 +53,14 @@ fn journal_and_statement_equal_the_ledger_after_lost_events() {
         ensure!(!next.contains("--strategy"), "{refused}");
         trader.attempt(&format!("{assign} --dry-run")).await?.expect(6, "REFUSED")?;
 
+        // A retry under the same key takes nothing from the holdings again.
+        let adjust =
+            "position adjust --account main --strategy manual --symbol ETHUSDT --key k --reason mine --yes";
+        let first = trader.run(&format!("{adjust} --by 1")).await?;
+        let again = trader.run(&format!("{adjust} --by 1")).await?;
+        ensure!(again[0]["quantity"] == first[0]["quantity"], "{first} and then {again}");
+        trader.attempt(&format!("{adjust} --by 2")).await?.expect(6, "DUPLICATE_KEY")?;
+
         let ledger: Value = trader.exchange.get("/ledger").await?;
         let statement = trader.run("statement --account main").await?;
         let lines = export(&desk, "jsonl").await?;

@@ -1,18 +1,48 @@
 //! Applies an operator's word about a position: an adjustment of its quantity, or that it may lack its stop.
 
 use crate::desk::protection::{self, Event};
-use crate::desk::{DeskMut, order_store};
+use crate::desk::{DeskMut, DeskView, order_store};
+use crate::limits::ADJUSTMENT_KEYS_MAX;
 use crate::trading::command::{Adjustment, TradingAnswer};
+use crate::trading::journal::books::KeyedAdjustment;
 use crate::trading::{PositionKey, SwitchResult};
-use crate::{Audit, Refusal};
+use crate::{Audit, OrderKey, Refusal};
 
-/// Applies an operator's adjustment, which takes a quantity from a source position, gives it to a target
+const UNCHANGED: TradingAnswer = TradingAnswer::Switched(SwitchResult::Unchanged);
+
+/// Applies an operator's adjustment. Under a `key` that is known it changes nothing, and answers
+/// [`TradingAnswer::Stale`] unless that key was for the same adjustment.
+pub(crate) fn adjust_position(
+    desk: &mut DeskMut<'_>,
+    adjustment: &Adjustment,
+    key: Option<OrderKey>,
+    audit: Audit,
+) -> Result<TradingAnswer, Refusal> {
+    let Some(key) = key else { return move_quantity(desk, adjustment, audit) };
+    let payload = adjustment.payload();
+    if let Some(first) = desk.trading.journal.adjustments.get(&key) {
+        return Ok(if first.payload == payload { UNCHANGED } else { TradingAnswer::Stale });
+    }
+
+    let answer = move_quantity(desk, adjustment, audit)?;
+    if answer == TradingAnswer::Switched(SwitchResult::Changed) {
+        let known = &mut desk.trading.journal.adjustments;
+        if known.len() >= ADJUSTMENT_KEYS_MAX {
+            let oldest = known.values().map(|first| first.serial).min();
+            known.retain(|_, first| Some(first.serial) != oldest);
+        }
+        known.insert(key, KeyedAdjustment { serial: desk.clock.serial, payload });
+    }
+    Ok(answer)
+}
+
+/// Applies an adjustment, which takes a quantity from a source position, gives it to a target
 /// position, or both.
 ///
 /// Answers [`TradingAnswer::Stale`] if the source does not hold the quantity, as after another operator
 /// has assigned it. Answers [`TradingAnswer::Unknown`] if the desk lacks its names, unless a position is
 /// left under them.
-pub(crate) fn adjust_position(
+fn move_quantity(
     desk: &mut DeskMut<'_>,
     adjustment: &Adjustment,
     audit: Audit,
@@ -36,7 +66,7 @@ pub(crate) fn adjust_position(
         return Ok(TradingAnswer::Unknown);
     }
     if source.as_ref().is_some_and(|source| !desk.view().has_quantity(source, (*quantity).into())) {
-        return Ok(TradingAnswer::Stale);
+        return Ok(if has_returned(desk.view(), adjustment) { UNCHANGED } else { TradingAnswer::Stale });
     }
 
     desk.audit(audit)?;
@@ -47,6 +77,17 @@ pub(crate) fn adjust_position(
         order_store::follow_position(desk, position);
     }
     Ok(TradingAnswer::Switched(SwitchResult::Changed))
+}
+
+/// Returns whether an adjustment is for restored trades that have returned to its strategy by themselves. A
+/// runbook that still assigns them must not fail.
+fn has_returned(desk: DeskView<'_>, adjustment: &Adjustment) -> bool {
+    let Some((source, target)) = adjustment.source().zip(adjustment.target()) else { return false };
+    let is_restored =
+        desk.trading.journal.books.get(&source.account).is_some_and(|it| !it.restores.is_empty());
+    is_restored
+        && desk.trading.quantity(&source).is_zero()
+        && desk.trading.configuration.returned(&source) == Some(target)
 }
 
 /// Ends the problem of a lost stop on an operator's word. Answers [`TradingAnswer::Unknown`] if the

@@ -5,6 +5,8 @@
 //! nobody. For the same reason an adjustment that gives a strategy the last of a restored position takes the
 //! closed trades along.
 
+use planted::Bug;
+
 use crate::desk::journal::{self, Cause, Recount};
 use crate::desk::{DeskMut, order_store};
 use crate::trading::command::{Adjustment, TradingAnswer};
@@ -36,27 +38,25 @@ pub(super) fn assign(
     let target = source.held_by(Holder::Strategy(to.clone()));
     let books = &desk.trading.journal.books[account];
     let Some(&traded_ms) = books.unassigned.get(&source) else { return Ok(TradingAnswer::Stale) };
-    let lot = books.lots.get(&source).copied().unwrap_or_default();
+    let quantity = books.lots.get(&source).map(|lot| lot.quantity.decimal());
 
     // The owner of a trade is only a label, so the entries belong to the time of the last trade.
     let at_ms = traded_ms.max(books.opened_ms);
     desk.audit(audit)?;
-    let profit_before = profit_of(desk, &target, instrument);
 
-    if let Some(price) = lot.average().and_then(|average| average.divided_by(instrument.contract_size)) {
+    if let Some((quantity, price)) = quantity.zip(desk.trading.average_price(&source)) {
         let adjustment = Adjustment {
             account: account.clone(),
             symbol: source.symbol.clone(),
             position_side,
             from: Some(from),
             to: Some(to),
-            quantity: lot.quantity.decimal(),
+            quantity,
             price: Some(price),
         };
-        move_open_quantity(desk, &adjustment, at_ms);
+        move_open_quantity(desk, &adjustment, instrument, at_ms);
     }
     move_closed_trades(desk, (&source, &target), instrument, at_ms);
-    charge_loss(desk, &target, instrument, profit_before, traded_ms);
 
     for position in [&source, &target] {
         order_store::follow_position(desk, position);
@@ -79,16 +79,27 @@ pub(super) fn follow_adjustment(desk: &mut DeskMut<'_>, adjustment: &Adjustment)
 
     // The quantity gets its entries first, while the source still has the price at which it has moved.
     journal_quantity(desk, adjustment, at_ms);
-    let profit_before = profit_of(desk, &target, instrument);
     move_closed_trades(desk, (&source, &target), instrument, at_ms);
-    charge_loss(desk, &target, instrument, profit_before, traded_ms);
 }
 
-fn move_open_quantity(desk: &mut DeskMut<'_>, adjustment: &Adjustment, at_ms: i64) {
+fn move_open_quantity(desk: &mut DeskMut<'_>, adjustment: &Adjustment, instrument: &Instrument, at_ms: i64) {
+    let Some((source, target)) = adjustment.source().zip(adjustment.target()) else { return };
+    let profit_of_both =
+        |desk: &DeskMut<'_>| profit_of(desk, &source, instrument).plus(profit_of(desk, &target, instrument));
+    let before = profit_of_both(desk);
+
     let now_ms = desk.clock.wall_ms().unwrap_or_default();
     let market_price = desk.trading.market_price(&adjustment.account, &adjustment.symbol, now_ms);
     desk.trading.adjust(adjustment, market_price, desk.clock.level);
     journal_quantity(desk, adjustment, at_ms);
+
+    // A sale that was taken for one of the holdings had no profit so far. Its coins have gained or lost for
+    // the strategy since then, although they were gone.
+    let uncovered = profit_of_both(desk).minus(before);
+    if desk.trading.configuration.day_at(at_ms) >= desk.trading.counters.day {
+        let today = desk.trading.profits.unassigned_today.entry(source.clone()).or_default();
+        *today = today.plus(uncovered);
+    }
 }
 
 /// Journals the quantity that an adjustment has just moved.
@@ -104,6 +115,9 @@ fn move_closed_trades(
     instrument: &Instrument,
     at_ms: i64,
 ) {
+    let today = desk.trading.profits.unassigned_today.remove(source).unwrap_or_default();
+    charge_loss(desk, target, instrument, today);
+
     let profit = profit_of(desk, source, instrument);
     let trading = &mut **desk.trading;
     if let Some(books) = trading.journal.books.get_mut(&source.account) {
@@ -118,7 +132,9 @@ fn move_closed_trades(
     trading.counters.adjust(target.clone(), before_fees);
 
     let sums = trading.profits.sums.entry(target.clone()).or_insert(first_sums);
-    sums.cost = sums.cost.plus(moved.cost);
+    if !planted::is_active(Bug::AssignedWithoutCost) {
+        sums.cost = sums.cost.plus(moved.cost);
+    }
     sums.income = sums.income.plus(moved.income);
     for (asset, fee) in &moved.fees {
         sums.add_fee(asset, *fee);
@@ -137,24 +153,17 @@ fn move_closed_trades(
     }
 }
 
-/// Counts what a strategy's position has lost since `profit_before` in its day, if the trades were today. The
-/// account's limits have counted them already. A gain must not make room under the strategy's.
-fn charge_loss(
-    desk: &mut DeskMut<'_>,
-    position: &PositionKey,
-    instrument: &Instrument,
-    profit_before: Total,
-    traded_ms: i64,
-) {
-    let loss = profit_of(desk, position, instrument).minus(profit_before);
-    if loss >= Total::ZERO || desk.trading.configuration.day_at(traded_ms) < desk.trading.counters.day {
+/// Counts today's `profit` of assigned trades in the day of their strategy, if it is a loss. The account's
+/// limits have counted it already. A gain must not make room under the strategy's.
+fn charge_loss(desk: &mut DeskMut<'_>, position: &PositionKey, instrument: &Instrument, profit: Total) {
+    if profit >= Total::ZERO {
         return;
     }
 
     let of_strategy = |key: &NotionalKey| matches!(key.limit.owner, Owner::Strategy(_));
     for key in NotionalKey::all(position, &instrument.quote).filter(of_strategy) {
         let day = desk.trading.profits.today.entry(key).or_default();
-        day.now = day.now.plus(loss);
+        day.now = day.now.plus(profit);
         day.lowest = day.lowest.min(day.now);
     }
 }

@@ -3,7 +3,7 @@
 //! A command that names no followed account, or no open finding, changes nothing.
 
 use super::{futures, verification};
-use crate::desk::DeskMut;
+use crate::desk::{DeskMut, journal};
 use crate::trading::SwitchResult;
 use crate::trading::balance::BalanceEntry;
 use crate::trading::command::TradingAnswer;
@@ -27,7 +27,16 @@ pub(crate) fn record_balance(
         return TradingAnswer::Stale;
     }
 
-    desk.trading.balances.entry(account).or_default().record(entry, desk.clock.serial);
+    let balances = desk.trading.balances.entry(account.clone()).or_default();
+    let new_transfer = match &entry {
+        BalanceEntry::Transfer(transfer) => balances.counts(transfer).then(|| transfer.clone()),
+        _ => None,
+    };
+    balances.record(entry, desk.clock.serial);
+
+    if let Some(transfer) = new_transfer {
+        journal::book_transfer(desk, &account, transfer);
+    }
     TradingAnswer::Switched(SwitchResult::Changed)
 }
 

@@ -131,17 +131,14 @@ pub(super) fn accept_symbol_finding(desk: &mut DeskMut<'_>, id: Serial) -> Optio
     Some(format!("finding {id} of account {account}: {finding}"))
 }
 
-/// Books the amount by which a position differs. The venue's entry price is its cost only if the log has
-/// none of the position.
+/// Books the amount by which a position differs.
 fn book_difference(
     desk: &mut DeskMut<'_>,
     account: &AccountId,
     name: &PositionName,
     found: PositionDifference,
 ) {
-    let PositionDifference { difference, entry_price } = found;
-    let cost = entry_price.filter(|_| difference.expected.is_zero());
-    book_position(desk, account, name, difference.amount(), cost);
+    book_position(desk, account, name, found.difference.amount(), found.cost());
 }
 
 /// Changes the position of a symbol's owner without a fill. Without a `cost`, each unit costs the mark

@@ -8,13 +8,14 @@ use planted::Bug;
 
 use super::{futures, prices, stray_reports};
 use crate::desk::{DeskMut, DeskView, order_store};
-use crate::limits::REPORTED_FEE_BPS_MAX;
+use crate::limits::{REPORTED_FEE_BPS_MAX, TRADE_TIME_SKEW_MS_MAX};
 use crate::orders::command::OrderAnswer;
 use crate::orders::order::{Origin, Sender};
 use crate::orders::reason::{Fault, Field};
 use crate::orders::report::{OrderName, ReportSource, Weight};
 use crate::orders::table::Row;
 use crate::orders::{Fact, Fill, Order, OrderId, Reason, Report};
+use crate::trading::Market;
 use crate::{Answer, Asset, Decimal, Lease, Refusal, VenueOrderId, level};
 
 /// Applies a report. A report about an unknown order is rejected unless it creates an external one: only
@@ -223,7 +224,13 @@ pub fn find_reported<'a>(desk: DeskView<'a>, report: &Report) -> Option<&'a Row>
 
     let by_venue = |id: &VenueOrderId| {
         let name = (report.account.clone(), report.symbol.clone(), id.clone());
-        desk.orders.by_venue_order_id(&name)
+        if desk.clock.level < level::REUSED_IDS {
+            return desk.orders.by_venue_order_id(&name);
+        }
+
+        // Of two orders with one id, a trade belongs to the one that is nearer to it in time.
+        let possible = desk.orders.claiming(&name).filter(|order| !is_of_later_order(report, order));
+        possible.min_by_key(|order| report.venue_ms.zip(order.venue.venue_ms).map(|(a, b)| a.abs_diff(b)))
     };
     let as_stop = || {
         let mut resting = desk.orders.resting(&report.account, &report.symbol);
@@ -231,6 +238,30 @@ pub fn find_reported<'a>(desk: DeskView<'a>, report: &Report) -> Option<&'a Row>
     };
     let found = named.or_else(|| report.venue_order_ids().find_map(by_venue)).or_else(as_stop);
     found.filter(|row| row.matches(report))
+}
+
+/// Returns whether a report contradicts the Spot order that has its id at the venue. A venue that was reset
+/// uses its ids again, and the old order must not get the fills of the new one.
+fn is_of_later_order(report: &Report, order: &Order) -> bool {
+    if order.market != Market::Spot || report.by != ReportSource::Venue {
+        return false;
+    }
+
+    // An amendment changes only the quantity.
+    let terms = report.terms.as_ref().zip(order.venue.terms.as_ref());
+    let has_other_terms = terms.is_some_and(|(new, (_, old))| {
+        new.side != old.side || new.price.zip(old.price).is_some_and(|(new, old)| new != old)
+    });
+
+    // Only a bust comes after the last fill.
+    let filled_ms = order.venue.venue_ms.filter(|_| order.venue.ends.filled);
+    let is_late = |at_ms: Option<i64>| {
+        filled_ms.is_some_and(|ms| at_ms > Some(ms.saturating_add(TRADE_TIME_SKEW_MS_MAX)))
+    };
+    let trades_again = report.trades().iter().any(|(_, fill)| !fill.is_bust && is_late(fill.venue_ms));
+    let has_other_quantity = terms.is_some_and(|(new, (_, old))| new.quantity != old.quantity);
+
+    has_other_terms || trades_again || has_other_quantity && is_late(report.venue_ms)
 }
 
 /// Returns how much the reports of bots count on the order's account. They are hints if the desk no

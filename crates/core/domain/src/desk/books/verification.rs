@@ -10,10 +10,11 @@ use crate::desk::{DeskMut, DeskView, journal, order_store};
 use crate::history::HistoryEvent;
 use crate::limits::TRADE_TIME_SKEW_MS_MAX;
 use crate::trading::command::TradingAnswer;
+use crate::trading::day_loss::count_in_its_day;
 use crate::trading::journal::comparison::Period;
 use crate::trading::journal::progress::{Compared, Delay, Doubt, Progress};
 use crate::trading::journal::{Books, JournalAction, List, Payment, Trade, Verified};
-use crate::trading::{Market, SwitchResult, Total, Trading};
+use crate::trading::{SwitchResult, Total, Trading};
 use crate::{AccountId, Audit, Refusal, Serial};
 
 const CHANGED: TradingAnswer = TradingAnswer::Switched(SwitchResult::Changed);
@@ -47,8 +48,7 @@ pub fn lists_to_begin(desk: DeskView<'_>, account: &AccountId) -> Vec<List> {
         return Vec::new();
     };
 
-    let income = (configuration.market_of(account) == Market::Linear).then_some(List::Income);
-    let lists = venue.symbols.keys().cloned().map(List::Trades).chain(income);
+    let lists = venue.symbols.keys().cloned().map(List::Trades).chain([List::Wallet]);
     lists.filter(|list| !books.lists.contains_key(list)).collect()
 }
 
@@ -68,7 +68,7 @@ pub(crate) fn drop_removed_lists(desk: &mut DeskMut<'_>) {
     for (account, books) in &mut journal.books {
         books.lists.retain(|list, _| match list {
             List::Trades(symbol) => configuration.instrument_of(account, symbol).is_some(),
-            List::Income => true,
+            List::Wallet => true,
         });
     }
 }
@@ -78,9 +78,9 @@ pub(crate) fn drop_removed_lists(desk: &mut DeskMut<'_>) {
 pub(super) fn accept_doubt(desk: &mut DeskMut<'_>, id: Serial) -> Option<String> {
     for (account, books) in &mut desk.trading.journal.books {
         for (list, progress) in &mut books.lists {
-            if let Some(Doubt { from_ms, to_ms, .. }) = progress.doubt.take_if(|doubt| doubt.id == id) {
-                // The next comparison overlaps the last one, and must not raise the same doubt again.
-                progress.accepted_ms = progress.accepted_ms.max(to_ms);
+            if let Some(doubt @ Doubt { from_ms, to_ms, .. }) = progress.doubt.filter(|doubt| doubt.id == id)
+            {
+                progress.accept(doubt);
                 return Some(format!(
                     "finding {id} of account {account}: {list} from {from_ms} to {to_ms} ms"
                 ));
@@ -131,7 +131,7 @@ fn record_verified(desk: &mut DeskMut<'_>, account: &AccountId, verified: Verifi
         return TradingAnswer::Stale;
     }
 
-    let Verified { list, from_ms, to_ms, trades, payments, doubt, run, .. } = verified;
+    let Verified { list, from_ms, to_ms, trades, payments, event_only, doubt, run, .. } = verified;
     if !trades.is_empty() || !payments.is_empty() {
         book_corrections(desk, account, trades, payments);
         return CHANGED;
@@ -140,6 +140,10 @@ fn record_verified(desk: &mut DeskMut<'_>, account: &AccountId, verified: Verifi
     let serial = desk.clock.serial;
     let configuration = desk.trading.configuration.clone();
     let books = books_of(desk, account);
+    if list == List::Wallet {
+        books.event_only = event_only;
+    }
+
     let progress = books.lists.get_mut(&list).expect("the list was just read");
     let waiting_ms = progress.waiting_ms;
 
@@ -166,7 +170,7 @@ fn record_verified(desk: &mut DeskMut<'_>, account: &AccountId, verified: Verifi
 }
 
 /// Makes the verified time final, as far as the totals have agreed after it. A trade outside the desk's
-/// symbols or a transfer is on no list, and only they show that it is missing.
+/// symbols or a reward is on no list, and only they show that it is missing.
 fn advance_final(desk: &mut DeskMut<'_>, account: &AccountId) {
     let has_findings = desk.trading.balances.get(account).is_some_and(|it| !it.findings.is_empty());
     let books = books_of(desk, account);
@@ -180,7 +184,7 @@ fn advance_final(desk: &mut DeskMut<'_>, account: &AccountId) {
 /// Returns whether every correction belongs to the list that the command names.
 fn is_of_list(account: &AccountId, Verified { list, trades, payments, .. }: &Verified) -> bool {
     match list {
-        List::Income => trades.is_empty(),
+        List::Wallet => trades.is_empty(),
         List::Trades(symbol) => {
             let is_in_symbol =
                 |trade: &Trade| (&trade.position().account, &trade.position().symbol) == (account, symbol);
@@ -217,12 +221,16 @@ fn book_corrections(desk: &mut DeskMut<'_>, account: &AccountId, trades: Vec<Tra
     let level = desk.clock.level;
 
     for trade in trades {
-        count_in_its_day(desk, trade.venue_ms, |trading| trading.count_execution(&trade.change, level));
+        count_in_its_day(desk.trading, trade.venue_ms, |trading| {
+            trading.count_execution(&trade.change, level)
+        });
         journal::book_trade(desk, trade);
     }
     for payment in payments {
         let position = desk.trading.position_paying(account, &payment.income);
-        count_in_its_day(desk, payment.income.venue_ms, |trading| trading.count_payment(account, &payment));
+        count_in_its_day(desk.trading, payment.income.venue_ms, |trading| {
+            trading.count_payment(account, &payment)
+        });
         journal::book_payment(desk, account, payment, position);
     }
 
@@ -236,22 +244,6 @@ fn book_corrections(desk: &mut DeskMut<'_>, account: &AccountId, trades: Vec<Tra
     for position in &positions {
         order_store::follow_position(desk, position);
     }
-}
-
-/// Counts a correction. One of an earlier trading day leaves the limits of today as they are.
-fn count_in_its_day(desk: &mut DeskMut<'_>, at_ms: i64, count: impl FnOnce(&mut Trading)) {
-    let trading = &mut **desk.trading;
-    if trading.configuration.day_at(at_ms) >= trading.counters.day {
-        return count(trading);
-    }
-
-    let today = (
-        trading.profits.today.clone(),
-        trading.profits.unpriced_fees.clone(),
-        trading.counters.notionals.clone(),
-    );
-    count(trading);
-    (trading.profits.today, trading.profits.unpriced_fees, trading.counters.notionals) = today;
 }
 
 fn books_of<'a>(desk: &'a mut DeskMut<'_>, account: &AccountId) -> &'a mut Books {

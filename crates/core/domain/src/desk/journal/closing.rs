@@ -1,4 +1,5 @@
-//! The sums and the prices of an account now, and their record at the end of each trading day.
+//! The sums and the prices of an account now, and their record at the end of each trading day and at a
+//! restore.
 
 use std::collections::BTreeMap;
 
@@ -7,16 +8,33 @@ use crate::desk::{DeskMut, DeskView};
 use crate::limits::MARKET_PRICE_AGE_MS_MAX;
 use crate::trading::Total;
 use crate::trading::journal::Movement;
+use crate::trading::journal::books::Restore;
 use crate::trading::journal::entry::{Closing, Sums};
 use crate::{AccountId, Asset, Decimal, Symbol};
 
 /// Records the sums of every account, after a new trading day has begun.
 pub(crate) fn close_day(desk: &mut DeskMut<'_>) {
     let venue_ms = desk.trading.configuration.start_of(desk.trading.counters.day);
+
+    // A cluster that was down at the day's end has only prices of another time.
+    let delay_ms = desk.clock.wall_ms().unwrap_or(venue_ms).saturating_sub(venue_ms);
+    let has_prices = delay_ms <= MARKET_PRICE_AGE_MS_MAX.cast_signed();
+
     for account in Vec::from_iter(desk.trading.journal.books.keys().cloned()) {
         let sums = present_sums(desk.view(), &account);
-        let prices = closing_prices(desk.view(), &account, venue_ms);
+        let prices =
+            if has_prices { closing_prices(desk.view(), &account, venue_ms) } else { BTreeMap::new() };
         book(desk, &account, Movement::Closing(Closing { venue_ms, sums, prices }));
+    }
+}
+
+/// Records how far the books of every account had come when a restore or a recovery began a new epoch.
+pub(crate) fn note_restore(desk: &mut DeskMut<'_>, wall_ms: i64) {
+    for account in Vec::from_iter(desk.trading.journal.books.keys().cloned()) {
+        let journal = &mut desk.trading.journal;
+        let books = journal.books.get_mut(&account).expect("the books were just listed");
+        let restore = Restore { wall_ms, final_ms: books.final_ms, last_number: journal.last_number };
+        books.restores.insert(desk.clock.epoch, restore);
     }
 }
 

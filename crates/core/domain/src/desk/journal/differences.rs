@@ -1,4 +1,4 @@
-//! Journals the changes of balances and positions that are no trades and no payments: openings, transfers,
+//! Journals the changes of balances and positions that are no trades, payments or transfers: openings,
 //! accepted findings, adjustments, and the effects of a new desk.
 //!
 //! A [`Recount`] compares the sums before and after a command, and books whatever differs. So the rows add up
@@ -7,16 +7,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::closing::expected_balances;
+use super::suspense::{books_of, take_back_amounts, take_back_contracts};
 use super::writing::book;
 use crate::desk::{DeskMut, DeskView};
 use crate::limits::TRADE_TIME_SKEW_MS_MAX;
 use crate::trading::balance::BalanceEntry;
 use crate::trading::command::TradingAction;
 use crate::trading::futures::books::{FindingKind, FuturesEntry};
-use crate::trading::journal::books::Accepted;
+use crate::trading::journal::acceptances::Accepted;
 use crate::trading::journal::entry::{BalanceChange, PositionChange};
 use crate::trading::journal::{Books, Kind, Movement};
-use crate::trading::{PositionKey, Total};
+use crate::trading::{Holder, PositionKey, Total};
 use crate::{AccountId, Asset, Decimal, Serial, level};
 
 /// The kind and the time of the entries that a command causes.
@@ -39,7 +40,7 @@ impl Cause {
         Self { kind, at_ms, price: None }
     }
 
-    /// Returns the cause of a command that can change balances or positions without a trade or a payment.
+    /// Returns the cause of a command that can change balances or positions without a row of the exchange.
     pub(crate) fn of(desk: DeskView<'_>, action: &TradingAction) -> Option<Self> {
         // A difference from provisional opening balances corrects them.
         let corrected_opening = |account| {
@@ -52,34 +53,36 @@ impl Cause {
             TradingAction::RecordBalance { account, entry } => match entry {
                 BalanceEntry::Opening { opened_ms, .. } => Some(Self::new(Kind::Opening, *opened_ms)),
                 BalanceEntry::Difference(..) => corrected_opening(account),
-                BalanceEntry::Transfer(transfer) => Some(Self::new(Kind::Transfer, transfer.venue_ms)),
-                BalanceEntry::Confirmed | BalanceEntry::Actual(_) => None,
+                BalanceEntry::Transfer(_) | BalanceEntry::Confirmed | BalanceEntry::Actual(_) => None,
             },
             TradingAction::RecordFutures { account, entry: FuturesEntry::PositionDifference(..) } => {
                 corrected_opening(account)
             }
-            TradingAction::AcceptFinding { id, .. } => {
-                Some(Self::new(Kind::Suspense, differs_since(desk, *id)?))
-            }
-            TradingAction::AdjustPosition { adjustment, audit } => {
+            TradingAction::AcceptFinding { id, .. } => Self::of_finding(desk, *id),
+            TradingAction::AdjustPosition { adjustment, audit, .. } => {
                 Some(Self { price: adjustment.price, ..Self::new(Kind::Assignment, audit.wall_ms) })
             }
             TradingAction::Configure { audit, .. } => Some(Self::new(Kind::Assignment, audit.wall_ms)),
             _ => None,
         }
     }
-}
 
-/// Returns the time since which the balance or the position of a finding differs.
-fn differs_since(desk: DeskView<'_>, id: Serial) -> Option<i64> {
-    let mut of_balances = desk.trading.balances.values().flat_map(|balances| balances.findings.values());
-    if let Some(finding) = of_balances.find(|finding| finding.id == id) {
-        return Some(finding.difference.since_ms);
-    }
+    /// Returns the cause of an accepted finding, which is dated at the beginning of its difference.
+    fn of_finding(desk: DeskView<'_>, id: Serial) -> Option<Self> {
+        let mut of_balances = desk.trading.balances.values().flat_map(|balances| balances.findings.values());
+        if let Some(finding) = of_balances.find(|finding| finding.id == id) {
+            return Some(Self::new(Kind::Suspense, finding.difference.since_ms));
+        }
 
-    match desk.trading.futures.values().find_map(|books| books.findings.get(&id))?.kind {
-        FindingKind::Position(_, position) => Some(position.difference.since_ms),
-        FindingKind::Forced { .. } | FindingKind::TradesLost { .. } => None,
+        let mut accounts = desk.trading.futures.iter();
+        let (account, finding) =
+            accounts.find_map(|(account, books)| Some((account, books.findings.get(&id)?)))?;
+        let FindingKind::Position(_, found) = finding.kind else { return None };
+
+        let mark_price =
+            desk.trading.market_price(account, &finding.symbol, desk.clock.wall_ms().unwrap_or_default());
+        let price = found.cost().or(mark_price);
+        Some(Self { price, ..Self::new(Kind::Suspense, found.difference.since_ms) })
     }
 }
 
@@ -125,21 +128,19 @@ fn book_balances(desk: &mut DeskMut<'_>, account: &AccountId, before: BTreeMap<A
             continue;
         }
 
-        if let Some(books) =
-            desk.trading.journal.books.get_mut(account).filter(|_| cause.kind == Kind::Suspense)
-        {
-            let is_pending = books.compared.as_ref().is_none_or(|it| it.pending_assets.contains(asset));
-            let accepted = accepted(books, cause.at_ms, is_pending, Decimal::ZERO);
-            books.accepted_balances.insert(asset.clone(), accepted);
-        }
-
-        let change = BalanceChange {
-            venue_ms: cause.at_ms,
-            kind: cause.kind,
-            asset: asset.clone(),
-            amount: after.minus(before),
-        };
+        let amount = after.minus(before);
+        let change = BalanceChange { venue_ms: cause.at_ms, kind: cause.kind, asset: asset.clone(), amount };
         book(desk, account, Movement::Balance(change));
+
+        if cause.kind == Kind::Suspense {
+            let books = books_of(desk, account);
+            let is_pending = books.compared.as_ref().is_none_or(|it| it.pending_assets.contains(asset));
+            let covers_ms = covered_until_ms(books, cause.at_ms, is_pending);
+
+            let accepted = Accepted { at_ms: cause.at_ms, price: Decimal::ZERO, open: amount };
+            let canceled = books.accepted_balances.add(asset, covers_ms, accepted);
+            take_back_amounts(desk, account, asset, canceled);
+        }
     }
 }
 
@@ -161,29 +162,46 @@ fn book_positions(desk: &mut DeskMut<'_>, account: &AccountId, cause: Cause) {
 
         let price = cause.price.or_else(|| price_of(desk.view(), &position, cause.kind)).unwrap_or_default();
         let instrument = configuration.instrument_of(account, &position.symbol);
-        let mut effect =
-            lot.trade(quantity, instrument.map_or(price, |instrument| instrument.unit_price(price)));
+        let unit_cost = instrument.map_or(price, |instrument| instrument.unit_price(price));
+        let mut effect = match cause.kind {
+            Kind::Suspense => lot.shift(quantity, quantity.times(unit_cost)),
+            _ => lot.trade(quantity, unit_cost),
+        };
+
         // The profit of a contract is what the exchange has booked to the wallet, and nothing else.
         let base = desk.trading.base_of(&position).cloned();
         if base.is_none() || cause.kind == Kind::Opening {
             effect.realized = Total::ZERO;
         }
 
-        let books = desk.trading.journal.books.get_mut(account).expect("the books were just read");
-        if cause.kind == Kind::Suspense {
-            let is_pending =
-                books.compared.as_ref().is_none_or(|it| it.pending_symbols.contains(&position.symbol));
-            let accepted = accepted(books, cause.at_ms, is_pending, price);
-            books.accepted_positions.insert(position.clone(), accepted);
-        }
-        if held.is_zero() {
-            books.unassigned.remove(&position);
+        // Restored trades were a strategy's, so their profit must still be assigned.
+        if held.is_zero() && position.holder != Holder::Restored {
+            books_of(desk, account).unassigned.remove(&position);
         }
 
-        let change =
-            PositionChange { venue_ms: cause.at_ms, kind: cause.kind, position, base, price, effect };
+        let change = PositionChange {
+            venue_ms: cause.at_ms,
+            kind: cause.kind,
+            position: position.clone(),
+            base,
+            price,
+            effect,
+        };
         book(desk, account, Movement::Position(change));
+
+        if cause.kind == Kind::Suspense {
+            note_accepted_position(desk, &position, Accepted { at_ms: cause.at_ms, price, open: quantity });
+        }
     }
+}
+
+fn note_accepted_position(desk: &mut DeskMut<'_>, position: &PositionKey, accepted: Accepted) {
+    let books = books_of(desk, &position.account);
+    let is_pending = books.compared.as_ref().is_none_or(|it| it.pending_symbols.contains(&position.symbol));
+    let covers_ms = covered_until_ms(books, accepted.at_ms, is_pending);
+
+    let canceled = books.accepted_positions.add(position, covers_ms, accepted);
+    take_back_contracts(desk, position, canceled);
 }
 
 /// Returns the price at which a position moves without a trade. A futures position opens at the exchange's
@@ -202,10 +220,11 @@ fn price_of(desk: DeskView<'_>, position: &PositionKey, kind: Kind) -> Option<De
     entry_price.filter(|price| price.is_positive()).or(Some(sums.price))
 }
 
-/// Returns the record of a finding that has differed since `at_ms`. Unless its amount is changing again, the
-/// last comparison has confirmed it, and it covers all rows that the exchange had shown by then.
-fn accepted(books: &Books, at_ms: i64, is_pending: bool, price: Decimal) -> Accepted {
+/// Returns the time up to which a finding that has differed since `at_ms` covers rows. Unless its amount is
+/// changing again, the last comparison has confirmed it, and it covers all rows that the exchange had shown
+/// by then.
+fn covered_until_ms(books: &Books, at_ms: i64, is_pending: bool) -> i64 {
     let confirmed = books.compared.as_ref().filter(|_| !is_pending);
     let shown_ms = confirmed.map(|compared| compared.venue_ms.saturating_sub(TRADE_TIME_SKEW_MS_MAX));
-    Accepted { at_ms, covers_ms: shown_ms.map_or(at_ms, |shown_ms| shown_ms.max(at_ms)), price }
+    shown_ms.map_or(at_ms, |shown_ms| shown_ms.max(at_ms))
 }

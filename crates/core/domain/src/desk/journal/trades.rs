@@ -1,42 +1,83 @@
-//! Journals fills and payments, and takes them out of the suspense that stood for them.
+//! Journals fills, payments and transfers.
 
 use std::collections::BTreeMap;
 
-use super::writing::book;
+use planted::Sabotage;
+
+use super::suspense::book_in_place_of_suspense;
+use crate::AccountId;
 use crate::desk::DeskMut;
 use crate::limits::SAME_TRADE_MS;
 use crate::orders::{FillKey, Order, PositionSide};
+use crate::trading::balance::Transfer;
+use crate::trading::day_loss::count_in_its_day;
 use crate::trading::execution::ExecutionChange;
-use crate::trading::journal::entry::{BalanceChange, BookedPayment, BookedTrade, PositionChange};
+use crate::trading::journal::entry::{BalanceChange, BookedPayment, BookedTrade};
 use crate::trading::journal::lot::{Effect, Lot};
-use crate::trading::journal::row::Unit;
 use crate::trading::journal::{Kind, Movement, Payment, Trade};
 use crate::trading::venue::Instrument;
-use crate::trading::{PositionKey, Total};
-use crate::{AccountId, Asset};
+use crate::trading::{Market, PositionKey, Total};
 
 const MINUTE_MS: i64 = 60_000;
 
-/// Journals the `changes` between two versions of an order, which have counted already.
-pub(crate) fn book_fills(
+/// Counts and journals the `changes` between two versions of an order. Returns the position that has got
+/// them, if it is not that of the order.
+pub(crate) fn count_fills(
     desk: &mut DeskMut<'_>,
     before: Option<&Order>,
     after: &Order,
     changes: Vec<ExecutionChange>,
-) {
+) -> Option<PositionKey> {
+    let level = desk.clock.level;
     if changes.is_empty() || !desk.trading.journal.books.contains_key(after.account()) {
-        return;
+        changes.iter().for_each(|change| desk.trading.count_execution(change, level));
+        return None;
     }
 
     let now_ms = desk.clock.wall_ms().unwrap_or_default();
-    let trades = changes.into_iter().map(|change| {
+    let is_restored = after.restored_id().is_some();
+    let returned = is_restored.then(|| desk.trading.configuration.returned(&after.position_key())).flatten();
+
+    // The opening positions of a futures account have the earlier fills of an order that was open then.
+    let balances = desk.trading.balances.get(after.account()).filter(|_| after.market == Market::Linear);
+    let opened_ms = balances.filter(|_| after.is_external()).map_or(i64::MIN, |balances| balances.opened_ms);
+
+    let mut trades = Vec::new();
+    for mut change in changes.into_iter().flat_map(sabotaged) {
         let version = before.filter(|_| change.is_undone).unwrap_or(after);
         let venue_ms = time_of_fill(version, change.fill.as_ref()).unwrap_or(now_ms);
-        Trade { venue_ms, change, order: Some(after.id) }
-    });
-    for trade in without_repetitions(trades.collect()) {
+        if venue_ms < opened_ms {
+            continue;
+        }
+        if let Some(position) = &returned {
+            change.execution.key = position.clone();
+        }
+
+        // A restore can bring back the trades of earlier days, whose gains must not make room today.
+        let counts_at_ms = if is_restored { venue_ms } else { i64::MAX };
+        count_in_its_day(desk.trading, counts_at_ms, |trading| trading.count_execution(&change, level));
+        trades.push(Trade { venue_ms, change, order: Some(after.id) });
+    }
+
+    for trade in without_repetitions(trades) {
         book_trade(desk, trade);
     }
+    returned
+}
+
+/// Returns the change as it is. Only a checker gets another result, which the verification must repair.
+fn sabotaged(mut change: ExecutionChange) -> impl Iterator<Item = ExecutionChange> {
+    let sabotage = change.fill.as_ref().and_then(|key| Sabotage::of(key.trade.as_str()));
+    if sabotage == Some(Sabotage::WrongSide) {
+        change.execution.side = change.execution.side.opposite();
+    }
+
+    let times = match sabotage {
+        Some(Sabotage::Drop) => 0,
+        Some(Sabotage::Double) => 2,
+        Some(Sabotage::WrongSide) | None => 1,
+    };
+    std::iter::repeat_n(change, times)
 }
 
 /// Returns the time at which the journal has a fill of an order, or without a key the quantity that is booked
@@ -85,22 +126,16 @@ pub(crate) fn book_trade(desk: &mut DeskMut<'_>, trade: Trade) {
         *traded_ms = trade.venue_ms.max(*traded_ms);
     }
 
+    if let Some(order) = trade.order.filter(|_| trade.change.fill.is_none()) {
+        books.note_stand_in(order, trade.change.bought());
+    }
+
     let lot = books.lots.get(&position).copied().unwrap_or_default();
     let effect = effect_of(&trade.change, lot, instrument);
     let base = instrument.held_asset().cloned();
     let booked = BookedTrade { trade, base, quote: instrument.quote.clone(), effect };
 
-    let replaced = replaced_contracts(desk, &booked, instrument);
     book_in_place_of_suspense(desk, &position.account, Movement::Trade(booked));
-    if let Some(change) = replaced {
-        desk.trading.change_position(
-            change.position.clone(),
-            change.effect.quantity,
-            Some(change.price),
-            None,
-        );
-        book(desk, &position.account, Movement::Position(change));
-    }
 }
 
 /// Journals a payment that has counted already, for the profit of `position`. The exchange names no leg of a
@@ -120,72 +155,26 @@ pub(crate) fn book_payment(
     book_in_place_of_suspense(desk, account, Movement::Payment(BookedPayment { payment, position }));
 }
 
+/// Journals a transfer that has counted already.
+pub(crate) fn book_transfer(desk: &mut DeskMut<'_>, account: &AccountId, transfer: Transfer) {
+    let Transfer { venue_ms, asset, amount } = transfer;
+    let change = BalanceChange { venue_ms, kind: Kind::Transfer, asset, amount };
+    book_in_place_of_suspense(desk, account, Movement::Balance(change));
+}
+
 /// Returns the effect of a trade on its lot. A fee in the base asset makes the quantity smaller.
 fn effect_of(change: &ExecutionChange, lot: Lot, instrument: &Instrument) -> Effect {
     let base_fee = change.fee().filter(|(asset, _)| Some(*asset) == instrument.held_asset());
     let quantity = change.bought().minus(base_fee.map_or(Total::ZERO, |(_, fee)| fee));
     let price = instrument.unit_price(change.execution.price);
 
+    // A futures exchange books the profit itself, and so decides how much of the cost a trade takes out. With
+    // its figure the cost does not depend on the order in which the trades arrive.
+    if change.market == Market::Linear {
+        let realized = change.quote_change();
+        return Effect { realized, ..lot.shift(quantity, quantity.times(price).plus(realized)) };
+    }
+
     let is_reversal = change.is_undone != change.is_bust;
-    let effect = if is_reversal { lot.reverse(quantity, price) } else { lot.trade(quantity, price) };
-
-    // A futures exchange books the profit itself, and its figure is the one in the wallet.
-    match change.realized_profit {
-        Some(_) => Effect { realized: change.quote_change(), ..effect },
-        None => effect,
-    }
-}
-
-/// Books a movement. Each amount of it that an accepted finding has stood for leaves the suspense.
-fn book_in_place_of_suspense(desk: &mut DeskMut<'_>, account: &AccountId, movement: Movement) {
-    let Some(books) = desk.trading.journal.books.get(account) else { return };
-
-    let mut replaced: BTreeMap<Asset, (i64, Total)> = BTreeMap::new();
-    for row in movement.rows() {
-        if let Unit::Asset(asset) = row.unit
-            && let Some(accepted) = books.accepted_balances.get(asset)
-            && movement.at_ms() <= accepted.covers_ms
-        {
-            let (_, amount) = replaced.entry(asset.clone()).or_insert((accepted.at_ms, Total::ZERO));
-            *amount = amount.minus(row.amount);
-        }
-    }
-    book(desk, account, movement);
-
-    for (asset, (venue_ms, amount)) in replaced {
-        if let Some(balances) = desk.trading.balances.get_mut(account) {
-            balances.change(&asset, |balance| balance.adjustments = balance.adjustments.plus(amount));
-        }
-        book(
-            desk,
-            account,
-            Movement::Balance(BalanceChange { venue_ms, kind: Kind::Suspense, asset, amount }),
-        );
-    }
-}
-
-/// Returns the change that takes a trade's contracts out of the suspense, if an accepted finding of their
-/// position has stood for them.
-fn replaced_contracts(
-    desk: &DeskMut<'_>,
-    booked: &BookedTrade,
-    instrument: &Instrument,
-) -> Option<PositionChange> {
-    let BookedTrade { trade, effect, .. } = booked;
-    let position = trade.position();
-    let books = desk.trading.journal.books.get(&position.account)?;
-    let accepted = books.accepted_positions.get(position).filter(|it| trade.venue_ms <= it.covers_ms)?;
-
-    // The finding was booked at the mark price. At that price the profit of the real trade remains.
-    let price = accepted.price;
-    let lot = books.lots.get(position).copied().unwrap_or_default().plus(*effect);
-    let effect = lot.reverse(effect.quantity.negated(), instrument.unit_price(price));
-    Some(PositionChange {
-        venue_ms: accepted.at_ms,
-        kind: Kind::Suspense,
-        position: position.clone(),
-        base: None,
-        price,
-        effect: Effect { realized: Total::ZERO, ..effect },
-    })
+    if is_reversal { lot.reverse(quantity, price) } else { lot.trade(quantity, price) }
 }

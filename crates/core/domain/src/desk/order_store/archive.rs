@@ -25,10 +25,11 @@ fn archive_settled(desk: &mut DeskMut<'_>) {
         return;
     }
 
+    let settled_max = planted::limits::SETTLED_ORDERS.get().unwrap_or(SETTLED_ORDERS_MAX);
     for _ in 0..ARCHIVED_PER_ENTRY_MAX {
         let Some((since, id)) = desk.orders.first_settled() else { return };
         let is_due = begins_entry && since.plus_ms(SETTLED_MS) <= desk.clock.now;
-        if !is_due && desk.orders.settled_count() <= SETTLED_ORDERS_MAX {
+        if !is_due && desk.orders.settled_count() <= settled_max {
             return;
         }
         archive(desk, id);

@@ -40,10 +40,7 @@ pub(crate) fn put_order_with(desk: &mut DeskMut<'_>, mut after: Order, trades: &
     // stored version.
     let position_before = desk.trail.is_observed().then(|| desk.trading.quantity(&after.position_key()));
     let changes = ExecutionChange::between(before.as_deref(), &after, trades, desk.clock.level);
-    for change in &changes {
-        desk.trading.count_execution(change, desk.clock.level);
-    }
-    journal::book_fills(desk, before.as_deref(), &after, changes);
+    let returned = journal::count_fills(desk, before.as_deref(), &after, changes);
     kill_switch::note_in_mass_cancels(desk, &after);
 
     let after = Row::new(after);
@@ -57,6 +54,9 @@ pub(crate) fn put_order_with(desk: &mut DeskMut<'_>, mut after: Order, trades: &
     protection::on(desk, Event::OrderChanged { before: before.as_deref(), order: &after });
     if desk.clock.level >= level::RISK_RULES {
         follow_order(desk, &after);
+    }
+    if let Some(position) = returned {
+        follow_position(desk, &position);
     }
 }
 

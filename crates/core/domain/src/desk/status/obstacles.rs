@@ -3,6 +3,7 @@
 use crate::desk::DeskView;
 use crate::limits::ORDERS_MAX;
 use crate::trading::account::Account;
+use crate::trading::day_loss;
 use crate::trading::{BlockCause, HaltCause, LimitKey, Obstacle, Phase, Subject, TradingBlock};
 use crate::{AccountId, Symbol, VenueId};
 
@@ -56,11 +57,8 @@ pub fn switch_obstacles<'a>(
 }
 
 /// Returns the limits whose `daily_loss_max` is exceeded today.
-pub fn exceeded_loss_limits(desk: DeskView<'_>) -> impl Iterator<Item = &LimitKey> {
-    desk.trading.profits.today.iter().filter_map(|(key, day)| {
-        let allowed = desk.trading.configuration.limits(&key.limit)?.daily_loss_max?;
-        (day.loss() > allowed.into()).then_some(&key.limit)
-    })
+pub fn exceeded_loss_limits(desk: DeskView<'_>) -> impl Iterator<Item = LimitKey> {
+    day_loss::exceeded(desk.trading).map(|(key, _)| key.limit)
 }
 
 /// Returns whether the leader of `term` has yet to open the account or the symbol of an order.

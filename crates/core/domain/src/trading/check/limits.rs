@@ -137,7 +137,7 @@ impl RiskView<'_> {
 
             // The loss is that of the day so far: the order itself adds nothing to it.
             if limits.daily_loss_max.is_some() {
-                let loss = self.trading.profits.loss(&key, &instrument.quote);
+                let loss = self.trading.day_loss(&key, &instrument.quote);
                 let reason = exceeded(Limit::DailyLoss, scope, limits.daily_loss_max, loss);
                 objections.add(Control::DailyLoss, reason);
             }

@@ -52,7 +52,7 @@ impl RiskView<'_> {
             }
 
             if let Some(allowed) = limits.daily_loss_max {
-                let used = self.trading.profits.loss(&key, &instrument.quote);
+                let used = self.trading.day_loss(&key, &instrument.quote);
                 usages.push(Usage { limit: Limit::DailyLoss, scope, used, allowed });
             }
         }

@@ -66,6 +66,14 @@ pub struct PositionDifference {
     pub entry_price: Option<Decimal>,
 }
 
+impl PositionDifference {
+    /// Returns the cost of one unit of the difference, if it is known. The venue's entry price is that only
+    /// if the log has none of the position.
+    pub(crate) fn cost(self) -> Option<Decimal> {
+        self.entry_price.filter(|price| price.is_positive() && self.difference.expected.is_zero())
+    }
+}
+
 /// Position that the venue shows at the first comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ShownPosition {

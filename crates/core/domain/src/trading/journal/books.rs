@@ -1,16 +1,20 @@
 //! [`Journal`]: the part of the journal that stays in the state. The entries themselves are in the history,
 //! so its size does not depend on their number.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
+use super::acceptances::Acceptances;
 use super::lot::Lot;
 use super::progress::{Compared, Delay, List, Progress};
 use super::spans::Spans;
-use crate::limits::DELAY_DAYS_MAX;
+use crate::limits::{DELAY_DAYS_MAX, SUSPENSE_RECORDS_MAX};
+use crate::orders::OrderId;
+use crate::trading::balance::Transfer;
 use crate::trading::configuration::Day;
+use crate::trading::exposure::update_or_remove;
 use crate::trading::scope::PositionKey;
 use crate::trading::total::Total;
-use crate::{AccountId, Asset, Decimal, Serial};
+use crate::{AccountId, Asset, Epoch, OrderKey, Serial};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Journal {
@@ -19,6 +23,15 @@ pub struct Journal {
     pub spans: Spans,
     /// Each account that has balances, from feature level 8 on.
     pub books: BTreeMap<AccountId, Books>,
+    /// The latest adjustments of positions that had an idempotency key.
+    pub adjustments: BTreeMap<OrderKey, KeyedAdjustment>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct KeyedAdjustment {
+    pub serial: Serial,
+    /// Hash of its fields, which tells a retry from another adjustment under the same key.
+    pub payload: u64,
 }
 
 /// The *books* of an account: the sums that only the journal needs, and its verification.
@@ -30,9 +43,11 @@ pub struct Books {
     pub lots: BTreeMap<PositionKey, Lot>,
     /// Sum of the suspense rows of each asset. Never zero.
     pub suspense: BTreeMap<Asset, Total>,
-    /// The last accepted finding of each balance and position.
-    pub accepted_balances: BTreeMap<Asset, Accepted>,
-    pub accepted_positions: BTreeMap<PositionKey, Accepted>,
+    /// The latest accepted findings of balances and of positions.
+    pub accepted_balances: Acceptances<Asset>,
+    pub accepted_positions: Acceptances<PositionKey>,
+    /// The latest orders with a quantity that is booked without its fills, and that quantity. Never zero.
+    pub stand_ins: BTreeMap<OrderId, Total>,
     /// Time of the last trade of each position that belongs to no strategy, until an operator assigns it.
     pub unassigned: BTreeMap<PositionKey, i64>,
     /// A list is missing until its verification has begun.
@@ -44,20 +59,32 @@ pub struct Books {
     pub compared: Option<Compared>,
     /// Id of the run that an operator has asked for, until it has ended.
     pub run: Option<Serial>,
+    /// The recent transfers that no history of the exchange lists.
+    pub event_only: BTreeSet<Transfer>,
+    /// Each restore or recovery since the opening, by the epoch that it has begun.
+    pub restores: BTreeMap<Epoch, Restore>,
 }
 
-/// An accepted finding stands for every row up to `covers_ms` that the journal lacked then. So such a row
-/// replaces suspense when it arrives, and leaves the sum as it is.
+/// The books at a restore or a recovery. The lost cluster may have given statements that this one does not
+/// know.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Accepted {
-    /// Time of its suspense row.
-    pub at_ms: i64,
-    pub covers_ms: i64,
-    /// Price at which a position was booked; zero for a balance.
-    pub price: Decimal,
+pub struct Restore {
+    pub wall_ms: i64,
+    /// Time up to which the backup was final.
+    pub final_ms: i64,
+    /// The last number of a row in the backup.
+    pub last_number: u64,
 }
 
 impl Books {
+    /// Adds a quantity that is booked in the place of an order's fills, or takes one back.
+    pub(crate) fn note_stand_in(&mut self, order: OrderId, quantity: Total) {
+        update_or_remove(&mut self.stand_ins, order, |sum| sum.plus(quantity));
+        if self.stand_ins.len() > SUSPENSE_RECORDS_MAX {
+            self.stand_ins.pop_first();
+        }
+    }
+
     /// Returns the time before which every list is verified; `None` until the verification has begun.
     pub fn verified_ms(&self) -> Option<i64> {
         self.lists.values().map(Progress::verified_ms).min()

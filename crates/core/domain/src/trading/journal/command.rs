@@ -1,9 +1,12 @@
 //! Commands on the journal of one account.
 
+use std::collections::BTreeSet;
+
 use super::entry::{Payment, Trade};
 use super::progress::{Compared, Doubt, List};
 use crate::limits::{ENTRY_BYTES, NAME_BYTES_MAX};
 use crate::orders::PositionSide;
+use crate::trading::balance::Transfer;
 use crate::trading::scope::Unassigned;
 use crate::{Audit, Serial, StrategyId, Symbol};
 
@@ -35,6 +38,8 @@ pub struct Verified {
     /// The corrections, which are booked all or not at all. Only a period without any is verified.
     pub trades: Vec<Trade>,
     pub payments: Vec<Payment>,
+    /// The transfers of a Spot wallet that only an event has shown. They replace those of the last result.
+    pub event_only: BTreeSet<Transfer>,
     /// Its id is set when it is applied.
     pub doubt: Option<Doubt>,
     /// The operator's run for which the list is now verified.
@@ -61,7 +66,8 @@ impl JournalAction {
             Self::Begin { .. } => NAME_BYTES_MAX,
             Self::Verified(verified) => {
                 let correction_bytes = ENTRY_BYTES + 6 * NAME_BYTES_MAX;
-                4 * NAME_BYTES_MAX + (verified.trades.len() + verified.payments.len()) * correction_bytes
+                let rows = verified.trades.len() + verified.payments.len() + verified.event_only.len();
+                4 * NAME_BYTES_MAX + rows * correction_bytes
             }
             Self::Run { audit, .. } | Self::Assign { audit, .. } => 3 * NAME_BYTES_MAX + audit.bytes(),
         }

@@ -63,6 +63,14 @@ impl Period {
         self.from_ms.saturating_sub(SKEW_MS).max(self.begun_ms)..self.to_ms.saturating_sub(SKEW_MS)
     }
 
+    /// Returns the part of the period whose comparison needs entries of this time.
+    #[must_use]
+    pub fn part_that_needs(self, entries: Range<i64>) -> Self {
+        let from_ms = entries.start.saturating_sub(SKEW_MS).clamp(self.from_ms, self.to_ms);
+        let to_ms = entries.end.saturating_add(3 * SKEW_MS).clamp(from_ms, self.to_ms);
+        Self { from_ms, to_ms, ..self }
+    }
+
     fn judges_row(self, at_ms: i64) -> bool {
         self.listed().contains(&at_ms) && at_ms >= self.begun_ms
     }

@@ -3,7 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use super::books::{Accepted, Books, Journal};
+use super::acceptances::Accepted;
+use super::books::{Books, Journal, KeyedAdjustment, Restore};
 use super::entry::{
     BalanceChange, BookedPayment, BookedTrade, Closing, Entry, Movement, Payment, PositionChange, Sums, Trade,
 };
@@ -12,6 +13,7 @@ use super::progress::{Compared, Delay, Doubt, List, Progress};
 use super::spans::Span;
 use crate::digest::Hasher;
 use crate::orders::fill::Commission;
+use crate::trading::balance::Transfer;
 use crate::trading::execution::{Execution, ExecutionChange};
 use crate::trading::scope::PositionKey;
 use crate::trading::total::Total;
@@ -25,13 +27,16 @@ impl Journal {
             return;
         }
 
-        let Self { last_number, spans, books } = self;
+        let Self { last_number, spans, books, adjustments } = self;
         hasher.bytes(b"journal").u64(*last_number).u64(spans.0.len() as u64).u64(books.len() as u64);
         for ((day, first_file), Span { last_file, first_ms, last_ms }) in &spans.0 {
             hasher.i64(day.0).u64(*first_file).u64(*last_file).i64(*first_ms).i64(*last_ms);
         }
         for (account, books) in books {
             books.feed(hasher.bytes(account.as_str().as_bytes()));
+        }
+        for (key, KeyedAdjustment { serial, payload }) in adjustments {
+            hasher.bytes(b"adjustment").bytes(key.as_str().as_bytes()).u64(serial.0).u64(*payload);
         }
     }
 }
@@ -44,23 +49,29 @@ impl Books {
             suspense,
             accepted_balances,
             accepted_positions,
+            stand_ins,
             unassigned,
             lists,
             final_ms,
             delays,
             compared,
             run,
+            event_only,
+            restores,
         } = self;
         hasher.i64(*opened_ms).i64(*final_ms).option(run.map(|run| run.0));
         feed_lots(lots, hasher);
         feed_amounts(suspense, hasher);
 
-        for (asset, accepted) in accepted_balances {
-            accepted.feed(hasher.bytes(b"accepted balance").bytes(asset.as_str().as_bytes()));
+        for ((asset, covers_ms), accepted) in &accepted_balances.0 {
+            accepted.feed(hasher.bytes(b"accepted balance").i64(*covers_ms).bytes(asset.as_str().as_bytes()));
         }
-        for (position, accepted) in accepted_positions {
-            position.feed(hasher.bytes(b"accepted position"));
+        for ((position, covers_ms), accepted) in &accepted_positions.0 {
+            position.feed(hasher.bytes(b"accepted position").i64(*covers_ms));
             accepted.feed(hasher);
+        }
+        for (order, quantity) in stand_ins {
+            quantity.feed(hasher.bytes(b"stand-in").u64(order.0.0));
         }
         for (position, traded_ms) in unassigned {
             position.feed(hasher.bytes(b"unassigned").i64(*traded_ms));
@@ -73,6 +84,13 @@ impl Books {
 
         for (day, Delay { from_ms, to_ms }) in delays {
             hasher.bytes(b"delay").i64(day.0).i64(*from_ms).i64(*to_ms);
+        }
+
+        for Transfer { venue_ms, asset, amount } in event_only {
+            amount.feed(hasher.bytes(b"event only").i64(*venue_ms).bytes(asset.as_str().as_bytes()));
+        }
+        for (epoch, Restore { wall_ms, final_ms, last_number }) in restores {
+            hasher.bytes(b"restore").u64(epoch.get().into()).i64(*wall_ms).i64(*final_ms).u64(*last_number);
         }
 
         if let Some(Compared { venue_ms, wall_ms, valid_ms, pending_assets, pending_symbols }) = compared {
@@ -88,20 +106,22 @@ impl Books {
 
 impl Accepted {
     fn feed(self, hasher: &mut Hasher) {
-        let Self { at_ms, covers_ms, price } = self;
-        price.feed(hasher.i64(at_ms).i64(covers_ms));
+        let Self { at_ms, price, open } = self;
+        price.feed(hasher.i64(at_ms));
+        open.feed(hasher);
     }
 }
 
 impl Progress {
     fn feed(&self, hasher: &mut Hasher) {
-        let Self { from_ms, to_ms, latest_ms, waiting_ms, is_requested, doubt, accepted_ms } = *self;
+        let Self { from_ms, to_ms, latest_ms, waiting_ms, is_requested, doubt, accepted_ms, unread_ms } =
+            *self;
         hasher.i64(from_ms).i64(to_ms).i64(latest_ms).i64(accepted_ms).u64(is_requested.into());
-        hasher.option(waiting_ms.map(i64::cast_unsigned));
+        hasher.option(waiting_ms.map(i64::cast_unsigned)).option(unread_ms.map(i64::cast_unsigned));
 
-        if let Some(Doubt { id, from_ms, to_ms, has_unlisted, has_unreadable }) = doubt {
+        if let Some(Doubt { id, from_ms, to_ms, has_unlisted, has_unreadable, has_lost }) = doubt {
             hasher.bytes(b"doubt").u64(id.0).i64(from_ms).i64(to_ms);
-            hasher.u64(has_unlisted.into()).u64(has_unreadable.into());
+            hasher.u64(has_unlisted.into()).u64(has_unreadable.into()).u64(has_lost.into());
         }
     }
 }

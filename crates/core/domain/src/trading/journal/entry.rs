@@ -168,7 +168,9 @@ impl Movement {
     pub fn list(&self) -> Option<List> {
         match self {
             Self::Trade(booked) => Some(List::Trades(booked.trade.position().symbol.clone())),
-            Self::Payment(_) => Some(List::Income),
+            Self::Payment(_) | Self::Balance(BalanceChange { kind: Kind::Transfer, .. }) => {
+                Some(List::Wallet)
+            }
             Self::Balance(_) | Self::Position(_) | Self::Closing(_) => None,
         }
     }

@@ -71,6 +71,13 @@ impl Lot {
         self.effect(quantity, price, cost_after)
     }
 
+    /// Returns the effect that adds a quantity and a cost, and realises nothing. A flat position keeps no
+    /// cost.
+    pub fn shift(self, quantity: Total, cost: Total) -> Effect {
+        let is_flat = self.quantity.plus(quantity).is_zero();
+        Effect { quantity, cost: if is_flat { self.cost.negated() } else { cost }, realized: Total::ZERO }
+    }
+
     /// Returns the effect after which the lot costs `cost_after`. Whatever the cost takes in beyond the
     /// amount that was paid is profit.
     fn effect(self, quantity: Total, price: Decimal, cost_after: Total) -> Effect {

@@ -12,14 +12,17 @@
 //! | [`row`] | the rows of an entry, as people read them |
 //! | [`lot`] | average cost and realised profit |
 //! | [`books`] | the part of the journal that stays in the state |
+//! | [`acceptances`] | the accepted findings that still stand for rows |
 //! | [`spans`] | which history files have the entries of which time |
 //! | [`progress`] | how far each list is verified, and the last comparison of the totals |
 //! | [`command`] | the commands of the leader and of operators |
 //! | [`comparison`] | entries against a list of the exchange, as a pure function |
 //! | [`statement`] | sums over the entries of a period |
+//! | [`revisions`] | the versions of a statement |
 //!
 //! Times are by the exchange's clock unless their name says otherwise, in milliseconds since 1970.
 
+pub mod acceptances;
 pub mod books;
 pub mod command;
 pub mod comparison;
@@ -27,6 +30,7 @@ mod digest;
 pub mod entry;
 pub mod lot;
 pub mod progress;
+pub mod revisions;
 pub mod row;
 pub mod spans;
 pub mod statement;

@@ -10,8 +10,8 @@ use crate::{Asset, Serial, Symbol};
 /// A *list* is a history that the exchange keeps of an account, and that can be read by time.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum List {
-    /// Funding and the other payments of a futures wallet.
-    Income,
+    /// The movements that are no trades: the income of a futures account, or the transfers of a Spot one.
+    Wallet,
     Trades(Symbol),
 }
 
@@ -31,6 +31,9 @@ pub struct Progress {
     pub doubt: Option<Doubt>,
     /// End of the last doubt that an operator has accepted. Nothing before it is doubted again.
     pub accepted_ms: i64,
+    /// Time from which rows before `accepted_ms` could not be compared. They are tried again, because
+    /// accepting a doubt must not lose a trade for good.
+    pub unread_ms: Option<i64>,
 }
 
 /// A *doubt* is a difference between the journal and a list that only a person can settle. An exchange
@@ -46,6 +49,8 @@ pub struct Doubt {
     pub has_unlisted: bool,
     /// Whether the list has rows that cannot be read.
     pub has_unreadable: bool,
+    /// Whether entries are in a history file that is lost, so that nothing could be compared.
+    pub has_lost: bool,
 }
 
 /// The wait of an entry for its verification, from the exchange's time of the entry.
@@ -71,7 +76,7 @@ pub struct Compared {
 impl fmt::Display for List {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Income => f.write_str("income"),
+            Self::Wallet => f.write_str("movements of the wallet"),
             Self::Trades(symbol) => write!(f, "trades in {symbol}"),
         }
     }
@@ -87,6 +92,7 @@ impl Progress {
             is_requested,
             doubt: None,
             accepted_ms: from_ms,
+            unread_ms: None,
         }
     }
 
@@ -122,8 +128,22 @@ impl Progress {
         self.waiting_ms = self.waiting_ms.filter(|_| has_later_entries).map(|at_ms| at_ms.max(self.to_ms));
     }
 
+    /// Ends a doubt on an operator's word.
+    pub(crate) fn accept(&mut self, doubt: Doubt) {
+        // The next comparison overlaps the last one, and must not raise the same doubt again.
+        self.doubt = None;
+        self.accepted_ms = self.accepted_ms.max(doubt.to_ms);
+        if doubt.is_unread() {
+            self.unread_ms = Some(self.unread_ms.map_or(doubt.from_ms, |ms| ms.min(doubt.from_ms)));
+        }
+    }
+
     /// Replaces the doubt about a period that was just verified with what that has `found`.
     pub(crate) fn review_doubt(&mut self, from_ms: i64, to_ms: i64, found: Option<Doubt>) {
+        if self.unread_ms >= Some(from_ms) && !found.is_some_and(Doubt::is_unread) {
+            self.unread_ms = self.unread_ms.map(|ms| ms.max(to_ms)).filter(|ms| *ms < self.accepted_ms);
+        }
+
         // A period in the middle of a doubt settles nothing, because a doubt has no gaps.
         let earlier = self.doubt.map(|doubt| {
             if from_ms <= doubt.from_ms {
@@ -151,6 +171,11 @@ impl Progress {
 }
 
 impl Doubt {
+    /// Returns whether the list can have rows that the journal lacks.
+    fn is_unread(self) -> bool {
+        self.has_unreadable || self.has_lost
+    }
+
     fn join(self, other: Self) -> Self {
         Self {
             id: self.id,
@@ -158,6 +183,7 @@ impl Doubt {
             to_ms: self.to_ms.max(other.to_ms),
             has_unlisted: self.has_unlisted || other.has_unlisted,
             has_unreadable: self.has_unreadable || other.has_unreadable,
+            has_lost: self.has_lost || other.has_lost,
         }
     }
 }

@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 
 use super::entry::{BookedTrade, Entry, Kind, Movement, Sums};
 use super::lot::Lot;
+use super::revisions::Revisions;
 use super::row::{Row, Unit};
 use crate::trading::exposure::update_or_remove;
 use crate::trading::scope::PositionKey;
@@ -28,17 +29,12 @@ pub struct Statement {
     /// The period, without its end.
     pub from_ms: i64,
     pub to_ms: i64,
-    /// Its *revision* is 1, and one more for each command that has changed it after it was final.
-    pub revision: u32,
-    /// The commands after the first revision, each with the number of its first row.
-    pub corrections: BTreeMap<Serial, u64>,
+    pub revisions: Revisions,
     pub closing: Sums,
     /// Sum of the period's rows of each kind. Opening rows count as before the period.
     pub movements: BTreeMap<(Asset, Kind), Total>,
     pub results: BTreeMap<PositionKey, PositionResult>,
     base_number: u64,
-    /// Later revisions are left out.
-    revision_max: u32,
 }
 
 /// The earnings and payments of a position in the period. An amount that was paid is negative.
@@ -53,25 +49,22 @@ pub struct PositionResult {
 }
 
 impl Statement {
-    /// Begins a statement; without a `revision`, the latest.
-    pub fn new(from_ms: i64, to_ms: i64, base: Base, revision: Option<u32>) -> Self {
+    pub fn new(from_ms: i64, to_ms: i64, base: Base, revisions: Revisions) -> Self {
         Self {
             from_ms,
             to_ms,
-            revision: 1,
-            corrections: BTreeMap::new(),
+            revisions,
             closing: base.sums,
             movements: BTreeMap::new(),
             results: BTreeMap::new(),
             base_number: base.number,
-            revision_max: revision.unwrap_or(u32::MAX),
         }
     }
 
     /// Adds an entry of the account, which the command `serial` has booked. Entries must come in the order of
     /// their numbers.
     pub fn add(&mut self, serial: Serial, entry: &Entry) {
-        let counts = entry.at_ms() < self.to_ms && self.admits_revision(serial, entry);
+        let counts = entry.at_ms() < self.to_ms && self.revisions.admit(serial, entry);
         let is_in_base = entry.number < self.base_number;
         if counts != is_in_base {
             self.closing.add(&entry.movement, is_in_base);
@@ -86,21 +79,6 @@ impl Statement {
     pub fn opening(&self, asset: &Asset) -> Total {
         let moved = Kind::ALL.iter().filter_map(|kind| self.movements.get(&(asset.clone(), *kind)));
         self.closing.balances.get(asset).copied().unwrap_or_default().minus(moved.copied().sum())
-    }
-
-    /// Returns whether an entry before the period's end belongs to the wanted revision, and counts its own.
-    fn admits_revision(&mut self, serial: Serial, entry: &Entry) -> bool {
-        let is_correction = entry.final_ms >= self.to_ms && !matches!(entry.movement, Movement::Closing(_));
-        if !is_correction || self.corrections.contains_key(&serial) {
-            return true;
-        }
-        if self.revision >= self.revision_max {
-            return false;
-        }
-
-        self.revision += 1;
-        self.corrections.insert(serial, entry.number);
-        true
     }
 
     fn add_to_period(&mut self, movement: &Movement) {

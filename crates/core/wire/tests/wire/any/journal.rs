@@ -1,10 +1,15 @@
 //! Generators of the journal: its commands, its entries and its part of the state.
 
+use std::collections::BTreeSet;
+
+use domain::Epoch;
 use domain::orders::fill::Commission;
-use domain::orders::{Fill, FillKey};
-use domain::trading::command::TradingAction;
+use domain::orders::{Fill, FillKey, PositionSide};
+use domain::trading::balance::Transfer;
+use domain::trading::command::{Adjustment, TradingAction};
 use domain::trading::execution::ExecutionChange;
-use domain::trading::journal::books::Accepted;
+use domain::trading::journal::acceptances::{Acceptances, Accepted};
+use domain::trading::journal::books::{KeyedAdjustment, Restore};
 use domain::trading::journal::command::Assignment;
 use domain::trading::journal::entry::{
     BalanceChange, BookedPayment, BookedTrade, Closing, PositionChange, Sums,
@@ -28,10 +33,10 @@ use super::orders::{decimal, name, order_id, serial, side};
 use super::trading::{position_key, total};
 
 pub(crate) fn action() -> BoxedStrategy<TradingAction> {
-    let corrections = (vec(trade(), 0..3), vec(payment(), 0..3));
+    let corrections = (vec(trade(), 0..3), vec(payment(), 0..3), transfers());
     let verified =
         (list(), any::<[i64; 2]>(), serial(), corrections, option::of(doubt()), option::of(serial()))
-            .prop_map(|(list, [from_ms, to_ms], read_at, (trades, payments), doubt, run)| {
+            .prop_map(|(list, [from_ms, to_ms], read_at, (trades, payments, event_only), doubt, run)| {
                 JournalAction::Verified(Box::new(Verified {
                     list,
                     from_ms,
@@ -39,6 +44,7 @@ pub(crate) fn action() -> BoxedStrategy<TradingAction> {
                     read_at,
                     trades,
                     payments,
+                    event_only,
                     doubt,
                     run,
                 }))
@@ -56,7 +62,17 @@ pub(crate) fn action() -> BoxedStrategy<TradingAction> {
         (assignment, audit())
             .prop_map(|(assignment, audit)| JournalAction::Assign { assignment, audit: audit.into() }),
     ];
-    (name(), action).prop_map(|(account, action)| TradingAction::Journal { account, action }).boxed()
+    let on_journal =
+        (name(), action).prop_map(|(account, action)| TradingAction::Journal { account, action });
+
+    let keyed =
+        (name(), name(), decimal(), name(), audit()).prop_map(|(account, symbol, quantity, key, audit)| {
+            let (position_side, from) = (PositionSide::Both, Some(Unassigned::ByHand));
+            let adjustment =
+                Adjustment { account, symbol, position_side, from, to: None, quantity, price: None };
+            TradingAction::AdjustPosition { adjustment, key: Some(key), audit: audit.into() }
+        });
+    prop_oneof![5 => on_journal, 1 => keyed].boxed()
 }
 
 pub(super) fn entry() -> BoxedStrategy<Entry> {
@@ -103,37 +119,46 @@ pub(super) fn journal() -> BoxedStrategy<Journal> {
         last_ms,
     });
     let spans = btree_map((any::<i64>().prop_map(Day), any::<u64>()), span, 0..3).prop_map(Spans);
-    let journal = (any::<u64>(), spans, btree_map(name(), books(), 0..3))
-        .prop_map(|(last_number, spans, books)| Journal { last_number, spans, books });
+    let adjustment =
+        (serial(), any::<u64>()).prop_map(|(serial, payload)| KeyedAdjustment { serial, payload });
+    let journal =
+        (any::<u64>(), spans, btree_map(name(), books(), 0..3), btree_map(name(), adjustment, 0..3))
+            .prop_map(|(last_number, spans, books, adjustments)| Journal {
+                last_number,
+                spans,
+                books,
+                adjustments,
+            });
     prop_oneof![Just(Journal::default()), journal].boxed()
 }
 
 fn books() -> BoxedStrategy<Books> {
     let accepted = || {
-        (any::<[i64; 2]>(), decimal()).prop_map(|([at_ms, covers_ms], price)| Accepted {
-            at_ms,
-            covers_ms,
-            price,
-        })
+        (any::<i64>(), decimal(), total()).prop_map(|(at_ms, price, open)| Accepted { at_ms, price, open })
     };
-    let progress = (any::<[i64; 4]>(), any::<(Option<i64>, bool)>(), option::of(doubt())).prop_map(
-        |([from_ms, to_ms, latest_ms, accepted_ms], (waiting_ms, is_requested), doubt)| Progress {
-            from_ms,
-            to_ms,
-            latest_ms,
-            waiting_ms,
-            is_requested,
-            doubt,
-            accepted_ms,
+    let progress = (any::<[i64; 4]>(), any::<([Option<i64>; 2], bool)>(), option::of(doubt())).prop_map(
+        |([from_ms, to_ms, latest_ms, accepted_ms], ([waiting_ms, unread_ms], is_requested), doubt)| {
+            Progress { from_ms, to_ms, latest_ms, waiting_ms, is_requested, doubt, accepted_ms, unread_ms }
         },
     );
 
     let sums = (btree_map(position_key(), lot(), 0..3), btree_map(name(), total(), 0..3));
-    let findings = (btree_map(name(), accepted(), 0..3), btree_map(position_key(), accepted(), 0..3));
+    let findings = (
+        btree_map((name(), any::<i64>()), accepted(), 0..3).prop_map(Acceptances),
+        btree_map((position_key(), any::<i64>()), accepted(), 0..3).prop_map(Acceptances),
+        btree_map(order_id(), total(), 0..3),
+    );
     let delay = any::<[i64; 2]>().prop_map(|[from_ms, to_ms]| Delay { from_ms, to_ms });
     let delays = btree_map(any::<i64>().prop_map(Day), delay, 0..3);
     let evidence = (btree_map(list(), progress, 0..3), delays, option::of(compared()), option::of(serial()));
-    (any::<[i64; 2]>(), sums, findings, btree_map(position_key(), any::<i64>(), 0..3), evidence)
+    let restore = any::<(i64, i64, u64)>().prop_map(|(wall_ms, final_ms, last_number)| Restore {
+        wall_ms,
+        final_ms,
+        last_number,
+    });
+    let epoch = (0..=Epoch::MAX.get()).prop_map(|epoch| Epoch::new(epoch).expect("it is in the range"));
+    let past = (transfers(), btree_map(epoch, restore, 0..3));
+    (any::<[i64; 2]>(), sums, findings, btree_map(position_key(), any::<i64>(), 0..3), evidence, past)
         .prop_map(
             |(
                 [opened_ms, final_ms],
@@ -141,20 +166,24 @@ fn books() -> BoxedStrategy<Books> {
                 findings,
                 unassigned,
                 (lists, delays, compared, run),
+                (event_only, restores),
             )| {
-                let (accepted_balances, accepted_positions) = findings;
+                let (accepted_balances, accepted_positions, stand_ins) = findings;
                 Books {
                     opened_ms,
                     lots,
                     suspense,
                     accepted_balances,
                     accepted_positions,
+                    stand_ins,
                     unassigned,
                     lists,
                     final_ms,
                     delays,
                     compared,
                     run,
+                    event_only,
+                    restores,
                 }
             },
         )
@@ -197,8 +226,13 @@ fn payment() -> impl Strategy<Value = Payment> {
     (income(), any::<bool>()).prop_map(|(income, is_reversal)| Payment { income, is_reversal })
 }
 
+fn transfers() -> impl Strategy<Value = BTreeSet<Transfer>> {
+    let transfer = (any::<i64>(), name(), total());
+    btree_set(transfer.prop_map(|(venue_ms, asset, amount)| Transfer { venue_ms, asset, amount }), 0..3)
+}
+
 fn list() -> impl Strategy<Value = List> {
-    option::of(name()).prop_map(|symbol| symbol.map_or(List::Income, List::Trades))
+    option::of(name()).prop_map(|symbol| symbol.map_or(List::Wallet, List::Trades))
 }
 
 fn lot() -> impl Strategy<Value = Lot> {
@@ -210,13 +244,14 @@ fn effect() -> impl Strategy<Value = Effect> {
 }
 
 fn doubt() -> impl Strategy<Value = Doubt> {
-    (serial(), any::<[i64; 2]>(), any::<[bool; 2]>()).prop_map(
-        |(id, [from_ms, to_ms], [has_unlisted, has_unreadable])| Doubt {
+    (serial(), any::<[i64; 2]>(), any::<[bool; 3]>()).prop_map(
+        |(id, [from_ms, to_ms], [has_unlisted, has_unreadable, has_lost])| Doubt {
             id,
             from_ms,
             to_ms,
             has_unlisted,
             has_unreadable,
+            has_lost,
         },
     )
 }

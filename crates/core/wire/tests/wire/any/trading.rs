@@ -387,12 +387,14 @@ fn profits() -> BoxedStrategy<Profits> {
     (
         btree_map(position_key(), sums, 0..3),
         btree_map(notional_key(), day, 0..3),
+        btree_map(position_key(), total(), 0..3),
         btree_map((position_key(), name()), total(), 0..3),
         btree_map((name(), name()), name(), 0..3),
     )
-        .prop_map(|(sums, today, unpriced_fees, former_bases)| Profits {
+        .prop_map(|(sums, today, unassigned_today, unpriced_fees, former_bases)| Profits {
             sums,
             today,
+            unassigned_today,
             unpriced_fees,
             former_bases,
         })
@@ -507,8 +509,11 @@ fn accounting_action() -> BoxedStrategy<TradingAction> {
     let audit = || audit().prop_map(Box::new);
     prop_oneof![
         (name(), entry).prop_map(|(account, entry)| TradingAction::RecordBalance { account, entry }),
-        (adjustment, audit())
-            .prop_map(|(adjustment, audit)| TradingAction::AdjustPosition { adjustment, audit }),
+        (adjustment, audit()).prop_map(|(adjustment, audit)| TradingAction::AdjustPosition {
+            adjustment,
+            key: None,
+            audit
+        }),
         (position_key(), audit())
             .prop_map(|(position, audit)| TradingAction::AcknowledgeLostStop { position, audit }),
         (serial(), audit()).prop_map(|(id, audit)| TradingAction::AcceptFinding { id, audit }),

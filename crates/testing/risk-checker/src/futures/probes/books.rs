@@ -151,10 +151,10 @@ impl Run {
     }
 
     fn compare_losses(&mut self, kind: Kind) {
-        let profits = &self.cluster.log.state.trading().profits;
+        let trading = self.cluster.log.state.trading();
 
         for table in Symbol::TRADED.into_iter().flat_map(|symbol| place_of(symbol).tables()) {
-            let found = profits.loss(&NAMES.table(table), &NAMES.quote);
+            let found = trading.day_loss(&NAMES.table(table), &NAMES.quote);
             let expected = self.model.books.loss(table);
             self.tally.check(kind, found == Total::from(money(expected)), || {
                 format!("the loss of the day of {table} is {found}, not {}", Money(expected))

@@ -8,14 +8,14 @@ use std::collections::BTreeSet;
 use consensus::archive::HistoryExtent;
 use domain::desk::journal::time_of_fill;
 use domain::orders::booking::Booking;
-use domain::orders::id::ClientOrderId;
+use domain::orders::id::{ClientOrderId, OrderId};
 use domain::orders::order::{Order, Sender};
 use domain::orders::report::OrderName;
 use domain::orders::table::Row;
-use domain::trading::Holder;
 use domain::trading::execution::ExecutionChange;
 use domain::trading::journal::Trade;
 use domain::trading::journal::comparison::Difference;
+use domain::trading::{Holder, PositionKey};
 use domain::{Symbol, VenueOrderId};
 use venue::{OrderLookup, ReadError};
 
@@ -61,9 +61,12 @@ impl Reconciler<'_> {
 
             let client_id = client_order_id(&found, &trade);
             match self.order_of(&trade, client_id).await? {
-                Some(order) => corrections.extend(entries_for_order(&order, trade)),
+                Some(order) => {
+                    let holder = self.holder_of(order.position_key());
+                    corrections.extend(entries_for_order(&order, held_by(trade, holder)));
+                }
                 None => {
-                    let holder = self.holder_without_order(symbol, client_id);
+                    let holder = self.holder_without_order(trade.position(), client_id);
                     corrections.push(held_by(trade, holder));
                 }
             }
@@ -80,23 +83,41 @@ impl Reconciler<'_> {
         if let Some(order) = self.order_in_memory(trade) {
             return Ok(Some(order));
         }
-        let Some(client_id) = client_id else { return Ok(None) };
 
-        let (in_memory, extent) = {
+        if let Some(client_id) = client_id {
+            let is_named = |order: &Row| self.state().desk().client_order_id(order) == Some(client_id);
+            let named = self.find_order(client_id.order).await?;
+            if let Some(order) = named.filter(|order| is_named(order) && explains(order, trade)) {
+                return Ok(Some(order));
+            }
+        }
+
+        // An external order has no id that leads to it. It matters only if its quantity stands for this
+        // trade.
+        let stand_ins =
+            self.state().trading().journal.books.get(&self.handle.account).map(|it| it.stand_ins.clone());
+        for id in stand_ins.unwrap_or_default().into_keys() {
+            let has_trade = |order: &Row| {
+                order.venue_order_id().as_ref() == venue_order_id(trade) && explains(order, trade)
+            };
+            if let Some(order) = self.find_order(id).await?.filter(has_trade) {
+                return Ok(Some(order));
+            }
+        }
+        Ok(None)
+    }
+
+    async fn find_order(&self, id: OrderId) -> Result<Option<Row>, ReadError> {
+        let extent = {
             let state = self.state();
-            (state.orders().get(client_id.order).cloned(), HistoryExtent::of(&state))
-        };
-        let archive = self.controller.0.replica.archive();
-        let order = match in_memory {
-            Some(order) => Some(order),
-            None => archive
-                .find(&extent, client_id.order)
-                .await
-                .map_err(|error| local_error(error.to_string()))?,
+            if let Some(order) = state.orders().get(id) {
+                return Ok(Some(order.clone()));
+            }
+            HistoryExtent::of(&state)
         };
 
-        let is_named = |order: &Row| self.state().desk().client_order_id(order) == Some(client_id);
-        Ok(order.filter(|order| is_named(order) && explains(order, trade)))
+        let found = self.controller.0.replica.archive().find(&extent, id).await;
+        found.map_err(|error| local_error(error.to_string()))
     }
 
     fn order_in_memory(&self, trade: &Trade) -> Option<Row> {
@@ -111,14 +132,18 @@ impl Reconciler<'_> {
 
     /// Returns the holder that an external order would have: on futures the owner of the symbol, and with
     /// this cluster's tag the restored orders.
-    fn holder_without_order(&self, symbol: &Symbol, client_id: Option<ClientOrderId>) -> Holder {
-        let state = self.state();
-        let is_restored = client_id.is_some_and(|id| Some(id.tag) == state.desk().tag);
-        match state.trading().configuration.owner_of(&self.handle.account, symbol) {
+    fn holder_without_order(&self, position: &PositionKey, client_id: Option<ClientOrderId>) -> Holder {
+        let is_restored = client_id.is_some_and(|id| Some(id.tag) == self.state().desk().tag);
+        match self.configuration().owner_of(&position.account, &position.symbol) {
             Some(owner) => Holder::Strategy(owner.clone()),
-            None if is_restored => Holder::Restored,
+            None if is_restored => self.holder_of(position.held_by(Holder::Restored)),
             None => Holder::ByHand,
         }
+    }
+
+    /// Returns the holder of the trades of an order in this position. Restored ones can return by themselves.
+    fn holder_of(&self, position: PositionKey) -> Holder {
+        self.configuration().returned(&position).unwrap_or(position).holder
     }
 }
 
@@ -143,7 +168,7 @@ fn explains(order: &Order, trade: &Trade) -> bool {
 
 /// Returns the entries that book a trade of an order, and take back what the journal has in its place.
 fn entries_for_order(order: &Order, trade: Trade) -> Vec<Trade> {
-    let trade = Trade { order: Some(order.id), ..held_by(trade, order.position_key().holder) };
+    let trade = Trade { order: Some(order.id), ..trade };
     let key = trade.change.fill.as_ref();
     let execution = &trade.change.execution;
 
@@ -157,7 +182,11 @@ fn entries_for_order(order: &Order, trade: Trade) -> Vec<Trade> {
             let booking = Booking { quantity: execution.quantity, price };
             let change =
                 ExecutionChange::of_booking(execution.key.clone(), order.market, execution.side, booking);
-            Trade { change, ..trade.clone() }
+            Trade {
+                change,
+                venue_ms: time_of_fill(order, None).unwrap_or(trade.venue_ms),
+                order: trade.order,
+            }
         }),
     };
     stand_in.iter().map(Trade::reversed).chain([trade]).collect()

@@ -1,8 +1,9 @@
 //! Verification: reads the exchange's lists again by time, compares them with the journal row by row, and
 //! corrects what differs.
 //!
-//! It runs behind the fast path, and must never be in its way: it closes no symbol, and its queries have the
-//! lowest priority. A *pass* verifies one list up to the time that the exchange's queries must show by now.
+//! It runs behind the fast path, and must never be in its way: it closes no symbol, and its queries yield to
+//! all that an order waits for. A *pass* verifies one list up to the time that the exchange's queries must
+//! show by now.
 //!
 //! | module | work |
 //! |---|---|
@@ -10,6 +11,7 @@
 //! | [`trades`] | the pass over the trades of a symbol |
 //! | [`holders`] | finds the order and the holder of a trade that the journal lacks |
 //! | [`income`] | the pass over the income of a futures account |
+//! | [`transfers`] | the pass over the histories of a Spot wallet |
 //!
 //! A pass first gives each missing row to the fast path, which joins it with its order. It books only what
 //! that has declined, so the two paths do not both book a row.
@@ -18,6 +20,9 @@ mod holders;
 mod income;
 mod schedule;
 mod trades;
+mod transfers;
+
+use std::collections::BTreeSet;
 
 use consensus::archive::JournalExtent;
 use domain::desk::books;
@@ -51,13 +56,46 @@ impl Reconciler<'_> {
             self.begin_lists().await;
 
             while let Some(pass) = self.next_pass() {
-                let result = match &pass.list {
-                    List::Trades(symbol) => self.verify_trades(symbol, &pass).await,
-                    List::Income => self.verify_income(&pass).await,
-                };
+                let result = self.verify(&pass).await;
                 self.end_pass(&pass, result);
             }
         }
+    }
+
+    /// Makes a pass. It leaves out the time of a lost history file, where it could book a row twice, and
+    /// records a doubt about that.
+    async fn verify(&self, pass: &Pass) -> Result<(), ReadError> {
+        if pass.list == List::Wallet && !self.is_futures {
+            return self.verify_transfers(pass).await;
+        }
+        let Some((read_at, lost)) = self.lost_period(pass).await else { return self.verify_rows(pass).await };
+
+        let Period { from_ms, to_ms, .. } = pass.period;
+        if from_ms < lost.from_ms {
+            self.verify_rows(&pass.part(from_ms, lost.from_ms)).await?;
+        }
+
+        let doubt = Doubt { has_lost: true, ..doubt_about(lost.proven().start, lost.to_ms) };
+        self.record_verified(pass.verified(lost, read_at, Some(doubt))).await?;
+
+        if lost.to_ms < to_ms {
+            self.verify_rows(&pass.part(lost.to_ms, to_ms)).await?;
+        }
+        Ok(())
+    }
+
+    async fn verify_rows(&self, pass: &Pass) -> Result<(), ReadError> {
+        match &pass.list {
+            List::Trades(symbol) => self.verify_trades(symbol, pass).await,
+            List::Wallet => self.verify_income(pass).await,
+        }
+    }
+
+    /// Returns the part of a pass that would need a lost history file, and the serial of the state.
+    async fn lost_period(&self, pass: &Pass) -> Option<(Serial, Period)> {
+        let (read_at, extent) = self.extent_for(&pass.list, pass.period).ok()?;
+        let lost = self.controller.0.replica.archive().lost_period(&extent?, pass.period.journaled()).await?;
+        Some((read_at, pass.period.part_that_needs(lost)))
     }
 
     /// Begins the verification of the lists that have none, as after an upgrade or in a new symbol. It begins
@@ -92,7 +130,7 @@ impl Reconciler<'_> {
 
         loop {
             self.may_query()?;
-            if let Some(reservation) = exchange.reserve(&[read], Priority::Sweep) {
+            if let Some(reservation) = exchange.reserve(&[read], Priority::Background) {
                 return Ok(reservation);
             }
             sleep(ROUND_PAUSE).await;
@@ -102,14 +140,7 @@ impl Reconciler<'_> {
     /// Reads the entries that the comparison of a period needs. Fails unless it gets all of them.
     async fn read_journaled(&self, list: &List, period: Period) -> Result<Journaled, ReadError> {
         let needed = period.journaled();
-        let (read_at, extent) = {
-            let state = self.state();
-            let progress =
-                self.progress_of(&state, list).ok_or_else(|| local_error("the list was removed"))?;
-
-            // Most symbols of a large desk are idle, and need no file.
-            (state.serial(), (progress.latest_ms >= needed.start).then(|| JournalExtent::of(&state)))
-        };
+        let (read_at, extent) = self.extent_for(list, period)?;
         let Some(extent) = extent else { return Ok(Journaled { read_at, movements: Vec::new() }) };
 
         let list = Some(list.clone());
@@ -119,6 +150,15 @@ impl Reconciler<'_> {
             .await;
         let entries = entries.map_err(|error| local_error(error.to_string()))?;
         Ok(Journaled { read_at, movements: entries.into_iter().map(|(_, entry)| entry.movement).collect() })
+    }
+
+    /// Returns the serial of the state, and the extent of the journal if a list has entries near a period.
+    /// Most symbols of a large desk are idle, and need no file.
+    fn extent_for(&self, list: &List, period: Period) -> Result<(Serial, Option<JournalExtent>), ReadError> {
+        let state = self.state();
+        let progress = self.progress_of(&state, list).ok_or_else(|| local_error("the list was removed"))?;
+        let has_entries = progress.latest_ms >= period.journaled().start;
+        Ok((state.serial(), has_entries.then(|| JournalExtent::of(&state))))
     }
 
     /// Logs the result of a comparison. Fails if the period has got another entry since it was read.
@@ -161,6 +201,7 @@ impl Pass {
             read_at,
             trades: Vec::new(),
             payments: Vec::new(),
+            event_only: BTreeSet::new(),
             doubt,
             run: self.run.filter(|_| period.to_ms >= self.period.to_ms),
         }
@@ -185,6 +226,11 @@ impl Pass {
             (Some(first_ms), Some(last_ms)) => (*first_ms, last_ms + 1),
             _ => return Ok(None),
         };
-        Ok(Some(Doubt { id: Serial(0), from_ms, to_ms, has_unlisted, has_unreadable }))
+        Ok(Some(Doubt { has_unlisted, has_unreadable, ..doubt_about(from_ms, to_ms) }))
     }
+}
+
+/// Returns a doubt without its cause. The log gives it its id.
+fn doubt_about(from_ms: i64, to_ms: i64) -> Doubt {
+    Doubt { id: Serial(0), from_ms, to_ms, has_unlisted: false, has_unreadable: false, has_lost: false }
 }

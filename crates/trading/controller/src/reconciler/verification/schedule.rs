@@ -22,7 +22,8 @@ use tokio::time::Instant;
 use venue::ReadError;
 
 use crate::limits::{
-    CLOCK_ERROR_MS, RETRY_PAUSE_MAX, UNREADABLE_ATTEMPTS, VERIFY_AGAIN_MS, VERIFY_INTERVAL_MS,
+    CLOCK_ERROR_MS, RETRY_PAUSE_MAX, UNREADABLE_ATTEMPTS, VERIFY_AGAIN_MS, VERIFY_DOUBTS_MS,
+    VERIFY_INTERVAL_MS, WALLET_PAUSE,
 };
 use crate::reconciler::judgement::Mismatch;
 use crate::reconciler::{Reconciler, backoff};
@@ -67,6 +68,13 @@ pub(super) struct Pass {
 }
 
 impl Pass {
+    /// Returns the pass over a part of its period. Only the last part serves the operator's run.
+    pub(super) fn part(&self, from_ms: i64, to_ms: i64) -> Self {
+        let period = Period { from_ms, to_ms, ..self.period };
+        let run = self.run.filter(|_| to_ms >= self.period.to_ms);
+        Self { list: self.list.clone(), period, run, ..*self }
+    }
+
     pub(super) fn has_failed_often(&self) -> bool {
         self.failures + 1 >= UNREADABLE_ATTEMPTS
     }
@@ -84,7 +92,8 @@ impl Reconciler<'_> {
     /// those verified.
     pub(in crate::reconciler) fn awaits_verification(&self, mismatch: &Mismatch) -> bool {
         let mut lists = Vec::from_iter(mismatch.symbols.iter().cloned().map(List::Trades));
-        lists.push(List::Income);
+        // On Spot the comparison reads the wallet itself.
+        lists.extend(self.is_futures.then_some(List::Wallet));
 
         let schedule = &mut self.progress.lock().schedule;
         let state = self.state();
@@ -140,7 +149,7 @@ impl Reconciler<'_> {
             !is_pausing && progress.from_ms < shown_ms
         });
         let passes = lists.filter_map(|(list, progress)| {
-            let pass = schedule.pass(list, progress, shown_ms);
+            let pass = schedule.pass(list, progress, day_began_ms, shown_ms);
             (pass.is_urgent || is_due(list, progress)).then_some(pass)
         });
         passes.min_by_key(|pass| (!pass.is_urgent, pass.period.from_ms))
@@ -169,6 +178,9 @@ impl Reconciler<'_> {
                 }
 
                 let pause = backoff(earlier.map_or(Duration::ZERO, |earlier| earlier.pause), RETRY_PAUSE_MAX);
+                // The histories of a Spot wallet have a low rate limit of their own.
+                let is_spot_wallet = *list == List::Wallet && !self.is_futures;
+                let pause = if is_spot_wallet { pause.max(WALLET_PAUSE) } else { pause };
                 let failure =
                     Failure { count: pass.failures + 1, pause, at: Instant::now(), message: error.message };
                 schedule.failures.insert(list.clone(), failure);
@@ -180,10 +192,10 @@ impl Reconciler<'_> {
         self.handle.wake();
     }
 
-    /// Returns the lists that can have new rows: the symbols with orders in memory, and the income.
+    /// Returns the lists that can have new rows: the symbols with orders in memory, and the wallet.
     fn lists_in_use(&self, state: &State) -> BTreeSet<List> {
         let symbols = state.orders().symbols_in_use(&self.handle.account);
-        symbols.map(|(symbol, _)| List::Trades(symbol.clone())).chain([List::Income]).collect()
+        symbols.map(|(symbol, _)| List::Trades(symbol.clone())).chain([List::Wallet]).collect()
     }
 }
 
@@ -207,12 +219,15 @@ impl Schedule {
     }
 
     /// Returns the pass that a list would get now. The exchange shows all rows before `shown_ms`.
-    fn pass(&self, list: &List, progress: &Progress, shown_ms: i64) -> Pass {
+    fn pass(&self, list: &List, progress: &Progress, day_began_ms: i64, shown_ms: i64) -> Pass {
         let request = self.requests.get(list).filter(|request| request.to_ms <= shown_ms);
         let run = self.run.filter(|(_, asked_ms)| progress.is_requested && *asked_ms <= shown_ms);
 
-        // A run reads the time of a doubt again, because the exchange may list its rows by now.
-        let verified_ms = if run.is_some() { progress.verified_ms() } else { progress.to_ms };
+        // A run reads the time of a doubt again, because the exchange may list its rows by now. So does the
+        // first pass of a day, for a week.
+        let doubted_ms = progress.verified_ms().min(progress.unread_ms.unwrap_or(i64::MAX));
+        let is_daily_retry = progress.to_ms < day_began_ms && doubted_ms >= shown_ms - VERIFY_DOUBTS_MS;
+        let verified_ms = if run.is_some() || is_daily_retry { doubted_ms } else { progress.to_ms };
         let from_ms = request.map_or(verified_ms, |request| request.from_ms.min(verified_ms));
         Pass {
             list: list.clone(),

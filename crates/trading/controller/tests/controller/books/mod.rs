@@ -1,10 +1,10 @@
 //! The journal and its verification, held to the ledger of the simulated exchange.
 //!
-//! `judge` compares the two, `seeds` makes random days with faults for it, and `verification` has one test
-//! for each rule.
+//! `judge` compares the two, and `verification` and `transfers` have one test for each rule. Random days with
+//! faults are the job of the crate `books-checker`.
 
 mod judge;
-mod seeds;
+mod transfers;
 mod verification;
 
 use consensus::archive::JournalExtent;
@@ -110,6 +110,7 @@ fn corrections(trades: Vec<Trade>, read_at: Serial, to_ms: i64) -> JournalAction
         read_at,
         trades,
         payments: Vec::new(),
+        event_only: [].into(),
         doubt: None,
         run: None,
     };

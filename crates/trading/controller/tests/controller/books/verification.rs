@@ -7,7 +7,7 @@ use domain::trading::command::{TradingAction, TradingAnswer};
 use domain::trading::futures::settings::PositionMode;
 use domain::trading::journal::List;
 use domain::trading::journal::progress::Progress;
-use domain::trading::{Holder, Total};
+use domain::trading::{Day, Holder, Total};
 use domain::{Action, Serial};
 use serde_json::json;
 use testing::cluster::audit;
@@ -32,6 +32,25 @@ impl Harness {
     async fn accept(&self, id: Serial) {
         let accept = TradingAction::AcceptFinding { id, audit: Box::new(audit()) };
         self.propose(Action::Trading(Box::new(accept))).await;
+    }
+
+    async fn day(&self) -> Day {
+        self.leading().await.local().trading().counters.day
+    }
+
+    /// Restarts all nodes without their sealed history files.
+    async fn lose_history_files(&mut self) {
+        for node in 1..=3 {
+            self.cluster.stop(node).await;
+            let disk = self.cluster.disks[&node].mount();
+            for file in disk.list("history").expect("the disk works") {
+                disk.remove(&format!("history/{file}")).expect("the disk works");
+            }
+        }
+        for node in 1..=3 {
+            self.restart(node).await;
+        }
+        self.until_reconciled().await;
     }
 
     async fn quantities_by_holder(&self) -> Vec<(Holder, Total)> {
@@ -149,6 +168,47 @@ async fn real_rows_replace_accepted_findings() {
         harness.run_verification().await;
         harness.judge_books("").await;
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn accepted_doubt_is_read_next_day() {
+    let harness = Harness::with_slow_heartbeat(json!({}), 5).await;
+    harness.lose_events().await;
+    harness.damage_lists_of_trades(None).await;
+    harness.fill_by_hand("BUY", "2").await;
+    harness.run_verification().await;
+    harness.accept_findings().await;
+
+    sleep(Duration::from_secs(180)).await;
+    harness.run_verification().await;
+    harness.accept(harness.progress().await.doubt.expect("the row cannot be read").id).await;
+    harness.clear_faults().await;
+
+    harness.skip_time(Duration::from_secs(86_400));
+    within(300, "the pass", async || harness.progress().await.unread_ms.is_none()).await;
+    harness.judge_books("").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn lost_file_leaves_later_rows_verified() {
+    let mut harness = with_one_trade().await;
+    while harness.leading().await.local().history().sealed_count() == 0 {
+        let tick = TradingAction::SetDay { day: harness.day().await, audit: Box::new(audit()) };
+        let actions = vec![Action::Trading(Box::new(tick)); 512];
+        harness.leading().await.propose(actions).await;
+    }
+    sleep(Duration::from_secs(60)).await;
+
+    harness.lose_history_files().await;
+    sleep(Duration::from_secs(60)).await;
+    harness.buy_spot(SYMBOL, "1").await;
+    let traded_ms = harness.progress().await.latest_ms;
+    harness.run_verification().await;
+
+    let progress = harness.progress().await;
+    assert!(progress.doubt.is_some_and(|doubt| doubt.has_lost && doubt.to_ms < traded_ms), "{progress:?}");
+    assert!(progress.to_ms > traded_ms, "{progress:?}");
+    assert_eq!(harness.quantities_by_holder().await, [(Holder::Strategy(parse("maker")), parse("1.998"))]);
 }
 
 #[tokio::test(start_paused = true)]

@@ -43,6 +43,9 @@ const CREDITED: [u8; 2] = [1, 6];
 /// Statuses of a withdrawal whose amount has come back: canceled, rejected and failed.
 const REFUNDED: [u8; 3] = [1, 3, 5];
 
+/// The type of the Spot wallet in a deposit or a withdrawal. Those of the funding wallet are listed too.
+const SPOT_WALLET_TYPE: u8 = 0;
+
 /// The asset that dust becomes, unless the conversion names another.
 const DUST_TARGET: &str = "BNB";
 
@@ -64,6 +67,7 @@ struct Deposit {
     status: u8,
     insert_time: Time,
     complete_time: Option<Time>,
+    wallet_type: Option<u8>,
 }
 
 #[derive(Deserialize)]
@@ -74,6 +78,7 @@ struct Withdrawal {
     transaction_fee: Option<String>,
     status: u8,
     apply_time: Time,
+    wallet_type: Option<u8>,
 }
 
 #[derive(Deserialize)]
@@ -276,8 +281,9 @@ impl Deposit {
 
         // A deposit is listed from its first sight on, which can be hours before it is credited.
         let completed_ms = self.complete_time.and_then(|time| time.ms().ok()).unwrap_or_default();
-        let venue_ms = self.insert_time.ms()?.max(completed_ms);
-        Ok(vec![entry(venue_ms, &self.coin, parse(&self.amount)?, Total::ZERO)?])
+        let listed_ms = self.insert_time.ms()?;
+        let deposit = entry(listed_ms.max(completed_ms), &self.coin, parse(&self.amount)?, Total::ZERO)?;
+        Ok(vec![WalletEntry { certain_since_ms: is_spot(self.wallet_type).then_some(listed_ms), ..deposit }])
     }
 }
 
@@ -292,7 +298,9 @@ impl Withdrawal {
         if REFUNDED.contains(&self.status) {
             entries.push(entry(venue_ms, &self.coin, amount, fee.negated())?);
         }
-        Ok(entries)
+
+        let certain_since_ms = is_spot(self.wallet_type).then_some(venue_ms);
+        Ok(entries.into_iter().map(|entry| WalletEntry { certain_since_ms, ..entry }).collect())
     }
 }
 
@@ -305,7 +313,9 @@ impl WalletTransfer {
 
         let amount: Total = parse(&self.amount)?;
         let change = if self.direction.starts_with(SPOT_WALLET) { amount.negated() } else { amount };
-        Ok(vec![entry(self.timestamp.ms()?, &self.asset, change, Total::ZERO)?])
+        let venue_ms = self.timestamp.ms()?;
+        let transfer = entry(venue_ms, &self.asset, change, Total::ZERO)?;
+        Ok(vec![WalletEntry { certain_since_ms: Some(venue_ms), ..transfer }])
     }
 }
 
@@ -351,9 +361,17 @@ impl Conversion {
     }
 }
 
-/// Returns a change of one balance. A negative `amount` has left the account.
+fn is_spot(wallet_type: Option<u8>) -> bool {
+    wallet_type.is_none_or(|wallet_type| wallet_type == SPOT_WALLET_TYPE)
+}
+
+/// Returns a change of one balance, in any wallet. A negative `amount` has left the account.
 fn entry(venue_ms: i64, asset: &str, amount: Total, fee: Total) -> Result<WalletEntry, InvalidMessage> {
-    Ok(WalletEntry { transfer: Transfer { venue_ms, asset: parse(asset)?, amount }, fee })
+    Ok(WalletEntry {
+        transfer: Transfer { venue_ms, asset: parse(asset)?, amount },
+        fee,
+        certain_since_ms: None,
+    })
 }
 
 impl Time {

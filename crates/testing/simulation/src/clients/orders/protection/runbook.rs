@@ -199,6 +199,7 @@ impl Operator<'_> {
             by: quantity.into(),
             from: from.into(),
             price: None,
+            key: None,
             reason: reason(),
             request_id: self.nodes.request_id().into(),
         };

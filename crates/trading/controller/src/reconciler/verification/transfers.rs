@@ -1,0 +1,155 @@
+//! The pass over the histories of a Spot wallet. It reads all seven days each time, because their entries
+//! appear early and late.
+//!
+//! The comparison of balances books the entries that explain a difference. This pass finds those that make
+//! none: a deposit and a withdrawal that cancel each other, or an entry for which an accepted finding stands.
+
+use std::collections::BTreeSet;
+
+use domain::Asset;
+use domain::limits::TRANSFERS_KEPT;
+use domain::trading::Total;
+use domain::trading::balance::{BalanceEntry, Balances, Transfer};
+use domain::trading::journal::comparison::Period;
+use domain::trading::journal::{Books, Verified};
+use planted::Bug;
+use venue::{ReadError, WalletEntry};
+
+use super::schedule::Pass;
+use crate::limits::{WALLET_ENTRY_DELAY_MS_MAX, WALLET_HISTORY_AGE_MAX};
+use crate::reconciler::wallet::{explain_by, pair, transfer_of, with_distinct_times};
+use crate::reconciler::{Reconciler, local_error};
+
+/// The histories of a wallet beside the log at one moment.
+struct Histories<'a> {
+    entries: &'a [WalletEntry],
+    since_ms: i64,
+    period: Period,
+    logged: &'a Balances,
+    books: &'a Books,
+}
+
+impl Reconciler<'_> {
+    pub(super) async fn verify_transfers(&self, pass: &Pass) -> Result<(), ReadError> {
+        let period = Period { from_ms: pass.period.begun_ms, ..pass.period };
+        let since_ms = period.to_ms - WALLET_HISTORY_AGE_MAX.as_millis() as i64;
+        let history = self.handle.adapter.wallet_history(since_ms).await;
+        if let Some(cause) = history.failure {
+            return Err(local_error(cause));
+        }
+
+        // A period is verified only by a comparison that finds nothing to book.
+        loop {
+            let (read_at, missed, event_only) = {
+                let state = self.state();
+                let (trading, account) = (state.trading(), &self.handle.account);
+                let (logged, books) = trading
+                    .balances
+                    .get(account)
+                    .zip(trading.journal.books.get(account))
+                    .ok_or_else(|| local_error("the account was removed"))?;
+
+                let histories = Histories { entries: &history.entries, since_ms, period, logged, books };
+                (state.serial(), histories.missed()?, histories.event_only())
+            };
+
+            if missed.is_empty() || planted::is_active(Bug::TransfersUnverified) {
+                let verified = Verified { event_only, ..pass.verified(period, read_at, None) };
+                return self.record_verified(verified).await;
+            }
+            self.book_transfers(missed).await?;
+        }
+    }
+
+    async fn book_transfers(&self, transfers: Vec<Transfer>) -> Result<(), ReadError> {
+        let account = &self.handle.account;
+        tracing::warn!(%account, transfers = transfers.len(), "booking transfers from the wallet's histories");
+
+        // Their events can still arrive, and must not book them again.
+        let now_ms = self.handle.adapter.venue().now_ms().unwrap_or_default();
+        transfers.iter().for_each(|transfer| self.progress.lock().booked.note(transfer, now_ms));
+
+        let result = self.record_balances(transfers.into_iter().map(BalanceEntry::Transfer).collect()).await;
+        self.progress.lock().schedule.has_corrections = true;
+        result
+    }
+}
+
+impl Histories<'_> {
+    /// Returns transfers that the log lacks. Fails if their amounts are not certain yet.
+    fn missed(&self) -> Result<Vec<Transfer>, ReadError> {
+        let assets = BTreeSet::from_iter(self.entries.iter().map(|entry| &entry.transfer.asset));
+        let bookable = self.bookable_from_ms()..self.period.to_ms;
+
+        let mut missed = Vec::new();
+        for asset in assets.into_iter().filter(|asset| self.logged.has_room_for(asset)) {
+            let mut unlogged = pair(self.entries, self.since_ms, asset, self.logged).unlogged;
+            unlogged.retain(|entry| bookable.contains(&entry.transfer.venue_ms));
+
+            match self.in_suspense(asset, &unlogged) {
+                Some(transfers) => missed.extend(transfers),
+                None => missed.extend(self.certain(asset, unlogged)?),
+            }
+        }
+        Ok(missed)
+    }
+
+    /// Returns the time before which an entry may be booked, although it has found no partner.
+    fn bookable_from_ms(&self) -> i64 {
+        let transfers = &self.logged.transfers;
+        let oldest_kept = transfers.first().filter(|_| transfers.len() >= TRANSFERS_KEPT);
+        let paired_from_ms = oldest_kept.map_or(self.since_ms, |oldest| oldest.venue_ms.max(self.since_ms));
+        self.period.begun_ms.max(paired_from_ms + WALLET_ENTRY_DELAY_MS_MAX)
+    }
+
+    /// Returns the entries that explain an accepted finding exactly. They can be of any history.
+    fn in_suspense(&self, asset: &Asset, unlogged: &[&WalletEntry]) -> Option<Vec<Transfer>> {
+        let accepted = &self.books.accepted_balances;
+        let covered =
+            unlogged.iter().copied().filter(|entry| accepted.covers(asset, entry.transfer.venue_ms));
+        explain_by(&Vec::from_iter(covered), &[accepted.open(asset)].into(), self.logged)
+    }
+
+    /// Returns the entries that have changed this wallet for certain, whatever its balance says.
+    fn certain(&self, asset: &Asset, mut unlogged: Vec<&WalletEntry>) -> Result<Vec<Transfer>, ReadError> {
+        unlogged.retain(|entry| entry.certain_since_ms >= Some(self.period.begun_ms));
+        let reading = |are_fees_separate| {
+            Vec::from_iter(unlogged.iter().map(|entry| transfer_of(entry, are_fees_separate)))
+        };
+        let (with_fees, without_fees) = (reading(true), reading(false));
+
+        // Only the balance shows whether the amounts contain their fees.
+        if with_fees != without_fees && !self.is_compared_after(asset, &with_fees) {
+            return Err(local_error(format!(
+                "a withdrawal of {asset} waits for the comparison of the balances"
+            )));
+        }
+        let finding = self.logged.findings.get(asset).map(|finding| finding.difference.amount());
+        let sum: Total = without_fees.iter().map(|transfer| transfer.amount).sum();
+
+        let transfers = if sum == finding.unwrap_or_default() { without_fees } else { with_fees };
+        Ok(with_distinct_times(&transfers, self.logged))
+    }
+
+    /// Returns whether the balance of an asset was compared after these transfers, with a result.
+    fn is_compared_after(&self, asset: &Asset, transfers: &[Transfer]) -> bool {
+        self.books.compared.as_ref().is_some_and(|compared| {
+            !compared.pending_assets.contains(asset)
+                && transfers.iter().all(|transfer| transfer.venue_ms < compared.venue_ms)
+        })
+    }
+
+    /// Returns the logged transfers that are in no history. One that is older than the histories keeps its
+    /// mark.
+    fn event_only(&self) -> BTreeSet<Transfer> {
+        let transfers = &self.logged.transfers;
+        let judged = self.since_ms + WALLET_ENTRY_DELAY_MS_MAX..self.period.to_ms;
+
+        let older = self.books.event_only.intersection(transfers).filter(|it| it.venue_ms < judged.start);
+        let assets = BTreeSet::from_iter(transfers.iter().map(|transfer| &transfer.asset));
+        let unlisted = assets
+            .into_iter()
+            .flat_map(|asset| pair(self.entries, self.since_ms, asset, self.logged).unlisted);
+        older.chain(unlisted.filter(|transfer| judged.contains(&transfer.venue_ms))).cloned().collect()
+    }
+}
