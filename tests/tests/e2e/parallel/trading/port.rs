@@ -60,6 +60,11 @@ fn bot_cancels_its_stop_after_a_restore() {
 }
 
 #[test]
+fn beancount_accepts_a_restored_day() {
+    parallel("beancount", &[]);
+}
+
+#[test]
 fn futures_port_answers_and_refuses_requests() {
     parallel("futures", &["Requests"]);
 }
