@@ -259,6 +259,7 @@ pub(crate) enum Soak {
 #[derive(Args)]
 #[group(skip)]
 #[command(group = clap::ArgGroup::new("runs").required(true).args(["seeds", "seed", "planted"]))]
+#[command(group = clap::ArgGroup::new("judge").args(["protection", "books"]))]
 pub(crate) struct Sim {
     /// Run this many seeds, after those that once failed
     #[arg(long)]
@@ -273,8 +274,11 @@ pub(crate) struct Sim {
     /// begin at 1
     #[arg(long, conflicts_with_all = ["futures", "planted"])]
     pub(crate) protection: bool,
-    /// Feature level; by default the newest. Level 6 lists the harm that the rules of release 0.4.0 do
-    #[arg(long, requires = "protection")]
+    /// Hold the journal, the balances and the profit to the exchange's ledger
+    #[arg(long, conflicts_with_all = ["futures", "planted"])]
+    pub(crate) books: bool,
+    /// Feature level; by default the newest. An older one lists the harm that the rules of its release do
+    #[arg(long, requires = "judge")]
     pub(crate) level: Option<u32>,
     /// Run one seed and show its output
     #[arg(long)]
@@ -360,6 +364,13 @@ pub(crate) enum Bench {
         #[arg(long, value_name = "PATH")]
         program: Option<PathBuf>,
     },
+    /// Verify a day of 100,000 fills in 200 symbols, and time its statement beside that of the eleventh day
+    /// (20 minutes)
+    Books {
+        /// Fills of each day
+        #[arg(long, default_value_t = 100_000)]
+        fills: u64,
+    },
     /// Compare orders through the exchange port with those over gRPC, and measure its streams and its memory
     /// (10 minutes)
     Port {
@@ -397,6 +408,7 @@ mod tests {
             "test --quick lease",
             "soak stalls --minutes 1440",
             "sim --seeds 5 --from 7",
+            "sim --books --seeds 5 --level 7",
             "sim --planted",
             "sim --planted ack-before-sync",
             "risk",
@@ -419,6 +431,7 @@ mod tests {
         for line in [
             "sim",
             "sim --seed 1 --from 2",
+            "sim --books --protection --seed 1",
             "sim --planted none",
             "risk --seed 1 --seeds 2",
             "risk --planted --level 5",

@@ -51,6 +51,11 @@ pub(crate) fn year(days: u32, given: Option<&Path>) -> Result<bool> {
     succeeds(bench.args(["year", "--days", &days.to_string()]).envs(test_tools::require(&[tools::FAKETIME])?))
 }
 
+/// Measures the verification and the statement. The node runs in the benchmark's process, under paused time.
+pub(crate) fn books(fills: u64) -> Result<bool> {
+    succeeds(Command::new(profile::binary("books-benchmark")?).arg(fills.to_string()))
+}
+
 /// Measures the clients. The libraries of the Python client are installed first.
 pub(crate) fn clients(arguments: &[String]) -> Result<bool> {
     let python = libraries::python(&target().join("tools"))?;

@@ -82,6 +82,10 @@ fn dispatch(task: Task) -> Result<bool> {
         Task::Sim(Sim { protection: true, seeds: Some(count), from, level, .. }) => {
             sim::protection::many(&sim::build()?, count, from, level)
         }
+        Task::Sim(Sim { books: true, seed: Some(seed), level, .. }) => sim::books::one(seed, level),
+        Task::Sim(Sim { books: true, seeds: Some(count), from, level, .. }) => {
+            sim::books::many(&sim::books::build()?, count, from, level)
+        }
         Task::Sim(Sim { seed: Some(seed), .. }) => sim::one(seed),
         Task::Sim(Sim { seeds: Some(count), from, futures: true, .. }) => {
             sim::futures(&sim::build()?, count, from)
@@ -110,6 +114,7 @@ fn dispatch(task: Task) -> Result<bool> {
         Task::Bench(Bench::Cost { arguments }) => bench::on_desk("cost", &arguments),
         Task::Bench(Bench::Volume { arguments }) => bench::on_desk("volume", &arguments),
         Task::Bench(Bench::Year { days, program }) => bench::year(days, program.as_deref()),
+        Task::Bench(Bench::Books { fills }) => bench::books(fills),
         Task::Bench(Bench::Port { arguments }) => bench::on_desk("port", &arguments),
         Task::Bench(Bench::Clients { arguments }) => bench::clients(&arguments),
         Task::Bench(Bench::Console) => console::bench(&bench::program()?),

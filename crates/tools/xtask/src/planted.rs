@@ -29,7 +29,7 @@ const PLANTED_SEEDS_MAX: u64 = 200;
 
 /// Bugs that every test run searches for, from all subsystems. Many seeds find each of them. Any change of
 /// timing can make a known seed miss its bug; the search then goes on with the next seeds.
-const COMMON: [Bug; 12] = [
+const COMMON: [Bug; 13] = [
     Bug::AckBeforeSync,
     Bug::StateStoreTrusted,
     Bug::OwnTimeBase,
@@ -42,10 +42,29 @@ const COMMON: [Bug; 12] = [
     Bug::FillCountedTwice,
     Bug::OrderWithoutState,
     Bug::LastStopCanceled,
+    Bug::TransfersUnverified,
 ];
 
 /// Maximum length of the violation in the file.
 const RULE_CHARS_MAX: usize = 120;
+
+/// The kind of run that finds a bug.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Judge {
+    Cluster,
+    Protection,
+    Books,
+}
+
+impl Judge {
+    fn of(bug: Bug) -> Self {
+        match bug {
+            _ if Bug::OF_PROTECTION.contains(&bug) => Self::Protection,
+            _ if Bug::OF_BOOKS.contains(&bug) => Self::Books,
+            _ => Self::Cluster,
+        }
+    }
+}
 
 /// Seed that finds a bug.
 struct FoundBug {
@@ -65,6 +84,7 @@ struct KnownSeed {
 pub(crate) fn search(bug: Option<Bug>) -> Result<bool> {
     let bugs = bug.map_or(Bug::ALL.to_vec(), |bug| vec![bug]);
     let mut known = known()?;
+    sim::books::build()?;
     let found = find_seeds(&sim::build()?, &bugs, |_| FIRST_SEED)?;
 
     for FoundBug { bug, seed, rule } in &found {
@@ -91,15 +111,10 @@ fn find_seeds(program: &Path, bugs: &[Bug], first: impl Fn(Bug) -> u64 + Sync) -
     let found: Vec<FoundBug> = found.into_iter().flatten().collect();
 
     // A seed proves nothing if it also fails without the bug.
-    let seeds: BTreeSet<_> = found.iter().map(|found| (flags(found.bug), found.seed)).collect();
-    on_every_processor(&Vec::from_iter(seeds), |(flags, seed)| {
-        match first_violation(program, flags, *seed, None)? {
-            Some(rule) => {
-                let flags = flags.join(" ");
-                bail!(
-                    "seed {seed} fails without a planted bug: {rule}; run: cargo xtask sim --seed {seed} {flags}"
-                )
-            }
+    let seeds: BTreeSet<_> = found.iter().map(|found| (Judge::of(found.bug), found.seed)).collect();
+    on_every_processor(&Vec::from_iter(seeds), |(judge, seed)| {
+        match first_violation(program, *judge, *seed, None)? {
+            Some(rule) => bail!("seed {seed} of the judge {judge:?} fails without a planted bug: {rule}"),
             None => Ok(()),
         }
     })?;
@@ -109,7 +124,7 @@ fn find_seeds(program: &Path, bugs: &[Bug], first: impl Fn(Bug) -> u64 + Sync) -
 /// Returns the smallest seed from `first` on that finds the bug.
 fn find_seed(program: &Path, bug: Bug, first: u64) -> Result<Option<FoundBug>> {
     for seed in first..first + PLANTED_SEEDS_MAX {
-        if let Some(rule) = first_violation(program, &flags(bug), seed, Some(bug))? {
+        if let Some(rule) = first_violation(program, Judge::of(bug), seed, Some(bug))? {
             println!("{:<26} {:>4} seeds, seed {seed:>4}: {rule}", bug.name(), seed - first + 1);
             return Ok(Some(FoundBug { bug, seed, rule }));
         }
@@ -117,14 +132,13 @@ fn find_seed(program: &Path, bug: Bug, first: u64) -> Result<Option<FoundBug>> {
     Ok(None)
 }
 
-/// Returns the flags for the kind of run that finds a bug.
-fn flags(bug: Bug) -> Vec<String> {
-    Vec::from_iter(Bug::OF_PROTECTION.contains(&bug).then(|| sim::protection::FLAG.to_owned()))
-}
-
 /// Runs one seed, with or without a planted bug. Returns its first violation, or `None` if it passes.
-fn first_violation(program: &Path, flags: &[String], seed: u64, bug: Option<Bug>) -> Result<Option<String>> {
-    let run = sim::run(program, flags, seed, bug)?;
+fn first_violation(program: &Path, judge: Judge, seed: u64, bug: Option<Bug>) -> Result<Option<String>> {
+    let run = match judge {
+        Judge::Cluster => sim::run(program, &[], seed, bug)?,
+        Judge::Protection => sim::run(program, &[sim::protection::FLAG.to_owned()], seed, bug)?,
+        Judge::Books => sim::run(&program.with_file_name(sim::books::PROGRAM), &[], seed, bug)?,
+    };
     if !run.failed() {
         return Ok(None);
     }

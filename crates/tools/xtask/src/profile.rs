@@ -47,7 +47,7 @@ pub(crate) fn binary(name: &str) -> Result<PathBuf> {
 /// choose other features of the dependencies, and build them once more.
 ///
 /// The planted bugs are compiled in, so that the program under test and the simulation share their libraries.
-/// Only the simulation and the risk checker can activate one. The feature `foreign-tools` adds the tests that
+/// Only the simulation and the checkers can activate one. The feature `foreign-tools` adds the tests that
 /// cannot run without xtask.
 pub(crate) fn cargo_ci(command: &str) -> Command {
     let mut cargo = cargo();

@@ -25,7 +25,7 @@ const FOLDERS: [&str; 11] = [
 ];
 
 /// Each crate with the workspace crates that it may use. Crates of the same level never use each other.
-const OURS: [(&str, &[&str]); 43] = [
+const OURS: [(&str, &[&str]); 44] = [
     // Below all others; it leaves nothing in the product.
     ("planted", &[]),
     ("domain", &["planted"]),
@@ -56,7 +56,7 @@ const OURS: [(&str, &[&str]); 43] = [
     ("venue-sim", &[]),
     ("redis", &["domain", "text", "observe", "consensus", "access", "lua"]),
     ("api", &["domain", "observe", "wire", "consensus", "access", "diagnosis", "planted", "text"]),
-    // Only tests use these two: no crate lists them here.
+    // Only tests and the checker of the books use these two.
     ("testing", &["domain", "store", "consensus"]),
     ("venue-testing", &["venue", "venue-sim"]),
     ("tenure-http", &["domain", "observe", "wire", "consensus", "access", "tenure-json"]),
@@ -165,6 +165,21 @@ const OURS: [(&str, &[&str]); 43] = [
             "setup",
         ],
     ),
+    (
+        "books-checker",
+        &[
+            "api",
+            "consensus",
+            "controller",
+            "domain",
+            "planted",
+            "testing",
+            "venue",
+            "venue-sim",
+            "venue-testing",
+            "wire",
+        ],
+    ),
     ("pinned-logs", &["domain", "wire"]),
     ("risk-checker", &["domain", "pinned-logs", "planted"]),
     ("xtask", &["planted"]),
@@ -191,7 +206,7 @@ const THEIRS: [(&str, &[&str]); 13] = [
         &["tenure", "cli-common", "experiment", "lease-exec", "redis-doctor", "setup", "bench", "xtask"],
     ),
     ("opentelemetry", &["observe", "tenure-node"]),
-    ("tracing-subscriber", &["tenure-node", "simulation"]),
+    ("tracing-subscriber", &["tenure-node", "simulation", "books-checker"]),
     ("prost", &["tenure-proto", "wire", "consensus", "tenure-node", "bench", "pinned-logs", "fuzz"]),
     (
         "tonic",
@@ -210,6 +225,7 @@ const THEIRS: [(&str, &[&str]); 13] = [
             "tests",
             "bench",
             "simulation",
+            "books-checker",
         ],
     ),
     (

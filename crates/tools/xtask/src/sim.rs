@@ -1,6 +1,7 @@
 //! `cargo xtask sim`: runs many seeds of the simulation and sums up the results. Each run is a process of its
 //! own, so that no run affects the next.
 
+pub(crate) mod books;
 pub(crate) mod protection;
 
 use std::collections::BTreeMap;
@@ -50,6 +51,9 @@ const REFUSALS: [&str; 9] = [
 
 /// Minimum number of seeds for the check of [`REFUSALS`]. The rarest reason occurs once in about five seeds.
 const REFUSALS_SEEDS_MIN: usize = 50;
+
+/// Maximum number of failed seeds whose violations are shown. At an older feature level most seeds fail.
+const SHOWN_MAX: usize = 20;
 
 /// Exit code of the simulation for wrong arguments.
 const CALLED_WRONGLY: i32 = 2;
@@ -202,6 +206,43 @@ pub(crate) fn run(program: &Path, flags: &[String], seed: u64, bug: Option<Bug>)
         summary: serde_json::from_slice(&stdout).unwrap_or_default(),
         said: format!("{}\n{status}", said.trim_end()),
     })
+}
+
+/// Returns the flags for a run at this feature level; none for the newest.
+fn level_flags(level: Option<u32>) -> Vec<String> {
+    level.into_iter().flat_map(|level| ["--level".to_owned(), level.to_string()]).collect()
+}
+
+/// Runs a seed again, and returns whether it gives the same result. Otherwise no failure could be repeated.
+fn repeats(program: &Path, flags: &[String], seed: u64, runs: &[Run]) -> Result<bool> {
+    let again = run(program, flags, seed, None)?;
+    let is_same = runs.iter().all(|run| run.seed != seed || run.summary == again.summary);
+    if !is_same {
+        println!("seed {seed} is not deterministic: two runs gave different results");
+    }
+    Ok(is_same)
+}
+
+/// Prints the violations of the first runs that have failed, and returns the number of all.
+fn print_failures(runs: &[Run], flags: &[String]) -> usize {
+    let failed = Vec::from_iter(runs.iter().filter(|run| run.failed()));
+    for Run { seed, said, .. } in failed.iter().take(SHOWN_MAX) {
+        println!(
+            "seed {seed} failed; repeat it with: cargo xtask sim {} --seed {seed}\n{said}",
+            flags.join(" ")
+        );
+    }
+    failed.len()
+}
+
+/// Prints for each kind of harm the number of its seeds, and the first.
+fn print_harms(runs: &[Run]) {
+    let harms = sums(runs, "harms");
+    println!("kinds of harm: {}", harms.len());
+    for (harm, count) in harms {
+        let seeds = runs.iter().filter(|run| run.summary["harms"].get(&harm).is_some()).map(|run| run.seed);
+        println!("{count:>6}  {harm}; first in seed {}", seeds.min().unwrap_or_default());
+    }
 }
 
 /// Returns the sums over all runs.

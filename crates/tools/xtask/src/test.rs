@@ -233,9 +233,11 @@ fn simulate(extent: Extent) -> Result<Vec<bool>> {
     let seeds = if extent == Extent::Whole { sim::SEEDS_WHOLE } else { sim::SEEDS };
     let protected =
         if extent == Extent::Whole { sim::protection::SEEDS_WHOLE } else { sim::protection::SEEDS };
+    let books = if extent == Extent::Whole { sim::books::SEEDS_WHOLE } else { sim::books::SEEDS };
     Ok(vec![
         sim::sim(&program, seeds, None)?,
         sim::protection::many(&program, protected, None, None)?,
+        sim::books::many(&program.with_file_name(sim::books::PROGRAM), books, Some(1), None)?,
         planted::check_common_bugs(&program)?,
     ])
 }

@@ -8,7 +8,10 @@ use std::time::Instant;
 
 use anyhow::Result;
 
-use super::{CONCLUSIVE_MIN, Run, of_the_code, run_all, sums, unreached};
+use super::{
+    CONCLUSIVE_MIN, Run, level_flags, of_the_code, print_failures, print_harms, repeats, run_all, sums,
+    unreached,
+};
 use crate::run::succeeds;
 
 /// Flag of the simulation for such a run.
@@ -24,9 +27,6 @@ const SEEDS_LONG: u64 = 500;
 /// Prefix of the count of seeds that have reached a situation.
 const SITUATION: &str = "seeds_with_";
 
-/// Maximum number of failed seeds whose violations are shown. At level 6 most seeds fail.
-const SHOWN_MAX: usize = 20;
-
 /// Runs `count` seeds, and the first one again. Returns whether none has found harm, and whether a long run
 /// has reached every situation. Without `first` the seeds follow the committed code.
 pub(crate) fn many(program: &Path, count: u64, first: Option<u64>, level: Option<u32>) -> Result<bool> {
@@ -34,21 +34,9 @@ pub(crate) fn many(program: &Path, count: u64, first: Option<u64>, level: Option
     let flags = flags(level);
     let started = Instant::now();
     let runs = run_all(program, &flags, &Vec::from_iter(first..first + count))?;
+    let is_deterministic = repeats(program, &flags, first, &runs)?;
 
-    // The same seed must give the same run, or no failure could be repeated.
-    let again = super::run(program, &flags, first, None)?;
-    let is_deterministic = runs.iter().all(|run| run.seed != first || run.summary == again.summary);
-    if !is_deterministic {
-        println!("seed {first} is not deterministic: two runs gave different results");
-    }
-
-    let failed: Vec<&Run> = runs.iter().filter(|run| run.failed()).collect();
-    for Run { seed, said, .. } in failed.iter().take(SHOWN_MAX) {
-        println!(
-            "seed {seed} failed; repeat it with: cargo xtask sim {} --seed {seed}\n{said}",
-            flags.join(" ")
-        );
-    }
+    let failed = print_failures(&runs, &flags);
     print_findings(&runs);
 
     // Some situations need the newest feature level.
@@ -61,10 +49,9 @@ pub(crate) fn many(program: &Path, count: u64, first: Option<u64>, level: Option
     let conclusive = runs.iter().filter(|run| run.code != Some(3)).count();
     let seconds = started.elapsed().as_secs();
     println!(
-        "{count} seeds of protection from {first} in {seconds} s: {} failed, {conclusive} conclusive",
-        failed.len()
+        "{count} seeds of protection from {first} in {seconds} s: {failed} failed, {conclusive} conclusive"
     );
-    Ok(failed.is_empty()
+    Ok(failed == 0
         && missed.is_empty()
         && is_deterministic
         && conclusive * 100 >= CONCLUSIVE_MIN * runs.len())
@@ -88,8 +75,7 @@ pub(crate) fn one(program: &Path, seed: u64, level: Option<u32>) -> Result<bool>
 
 /// Returns the flags of the simulation for a run of protection, at this feature level or at the newest.
 fn flags(level: Option<u32>) -> Vec<String> {
-    let level = level.into_iter().flat_map(|level| ["--level".to_owned(), level.to_string()]);
-    [FLAG.to_owned()].into_iter().chain(level).collect()
+    [FLAG.to_owned()].into_iter().chain(level_flags(level)).collect()
 }
 
 /// Prints the sums over the summaries of all runs, and for each kind of harm the first seed that shows it.
@@ -102,12 +88,7 @@ fn print_findings(runs: &[Run]) {
         println!("{count:>6}  {excuse}");
     }
 
-    let harms = sums(runs, "harms");
-    println!("kinds of harm: {}", harms.len());
-    for (harm, count) in harms {
-        let seeds = runs.iter().filter(|run| run.summary["harms"].get(&harm).is_some()).map(|run| run.seed);
-        println!("{count:>6}  {harm}; first in seed {}", seeds.min().unwrap_or_default());
-    }
+    print_harms(runs);
 }
 
 #[cfg(test)]

@@ -1,0 +1,44 @@
+//! `cargo xtask sim --books`: runs seeds of the checker that holds the books to the exchange's ledger, and
+//! lists the kinds of wrong books that it finds.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+use std::time::Instant;
+
+use anyhow::Result;
+
+use super::{level_flags, of_the_code, print_failures, print_harms, repeats, run_all, sums};
+use crate::profile;
+use crate::run::succeeds;
+
+pub(crate) const PROGRAM: &str = "books-checker";
+
+/// Number of seeds in a test run and in a whole one.
+pub(crate) const SEEDS: u64 = 20;
+pub(crate) const SEEDS_WHOLE: u64 = 1_000;
+
+pub(crate) fn build() -> Result<PathBuf> {
+    profile::binary(PROGRAM)
+}
+
+/// Runs `count` seeds, and the first one again. Returns whether the books were right in all. Without `first`
+/// the seeds follow the committed code.
+pub(crate) fn many(program: &Path, count: u64, first: Option<u64>, level: Option<u32>) -> Result<bool> {
+    let first = first.map_or_else(of_the_code, Ok)?;
+    let flags = level_flags(level);
+    let started = Instant::now();
+    let runs = run_all(program, &flags, &Vec::from_iter(first..first + count))?;
+    let is_deterministic = repeats(program, &flags, first, &runs)?;
+
+    let failed = print_failures(&runs, &[&["--books".to_owned()], &flags[..]].concat());
+    println!("{}", serde_json::json!(sums(&runs, "counts")));
+    print_harms(&runs);
+
+    println!("{count} seeds of the books from {first} in {} s: {failed} failed", started.elapsed().as_secs());
+    Ok(failed == 0 && is_deterministic)
+}
+
+/// Runs one seed and shows its output.
+pub(crate) fn one(seed: u64, level: Option<u32>) -> Result<bool> {
+    succeeds(Command::new(build()?).args(level_flags(level)).args(["--seed", &seed.to_string()]))
+}
