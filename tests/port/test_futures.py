@@ -267,6 +267,19 @@ class Requests(FuturesScenario):
         self.desk.end_faults()
         self.assertEqual(self.writes_at_exchange()["PUT /fapi/v1/order"], before + 1)
 
+    def test_equal_amendments_join_before_the_port_sees_one(self) -> None:
+        order = self.ok("POST order", RESTING)
+        amendment = {"symbol": "BTCUSDT", "side": "BUY", "orderId": order["orderId"], "quantity": "0.003", "price": "57100"}
+        before = self.writes_at_exchange().get("PUT /fapi/v1/order", 0)
+        self.desk.control("faults", {"faults": [{"on": "event", "count": None, "do": "lose"}]})
+        self.desk.fault({"hang": {"ms": 1500, "executed": True}}, match={"method": "PUT", "path": "/fapi/v1/order"})
+        self.addCleanup(self.desk.end_faults)
+
+        with ThreadPoolExecutor(8) as pool:
+            prices = list(pool.map(lambda _: self.ok("PUT order", amendment)["price"], range(8)))
+        self.assertEqual(prices, ["57100"] * 8)
+        self.assertEqual(self.writes_at_exchange()["PUT /fapi/v1/order"], before + 1)
+
     def test_leverage_needs_no_answer_of_the_exchange(self) -> None:
         self.desk.fault({"hang": {"ms": 3000, "executed": True}}, match={"method": "GET", "path": "/fapi/v1/symbolConfig"}, count=None)
         self.addCleanup(self.desk.end_faults)

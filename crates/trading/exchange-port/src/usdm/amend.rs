@@ -7,8 +7,9 @@ use std::sync::Arc;
 
 use rust_decimal::Decimal;
 use serde_json::{Value, json};
+use tenure_client::v1::get_order_request::Which;
 use tenure_client::v1::{self, AmendmentState};
-use tenure_client::{Client, Error, request_id};
+use tenure_client::{Client, Error, Reason, request_id};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::json;
@@ -81,7 +82,7 @@ pub(super) async fn amend(port: &Arc<Port>, params: &Params, deadline: Deadline)
 
 /// Has the cluster authorise an amendment, and waits for a leader and for reconciliation as a placement does.
 /// Returns the least sequence number that the amendment has, if it is in the log.
-async fn authorize(port: &Port, order: &Order, size: Size, deadline: Deadline) -> Result<u64, Refusal> {
+async fn authorize(port: &Arc<Port>, order: &Order, size: Size, deadline: Deadline) -> Result<u64, Refusal> {
     loop {
         let request = &v1::AmendRequest {
             which: Some(v1::amend_request::Which::OrderId(order.id)),
@@ -102,10 +103,26 @@ async fn authorize(port: &Port, order: &Order, size: Size, deadline: Deadline) -
             // There is no leader, or the account is being reconciled. Both are retried after the pause.
             Ok(Err(Error::NotExecuted { .. })) if Instant::now() < deadline.retry_deadline => {}
             Ok(Err(error)) if is_worth_waiting(&error.denials(), deadline) => {}
+            // The view lags behind the log, so the obstacle can be an earlier copy of this amendment.
+            Ok(Err(error)) if error.reason() == Some(Reason::OrderState) => {
+                let copy = logged_copy(port, order, size, deadline).await;
+                return copy.ok_or_else(|| port.refusal_of_order(error));
+            }
             Ok(Err(error)) => return Err(port.refusal_of_order(error)),
         }
         sleep(RECONCILIATION_PAUSE).await;
     }
+}
+
+/// Reads an order again. Returns the sequence number of an amendment to this size that it has got meanwhile.
+async fn logged_copy(port: &Arc<Port>, order: &Order, size: Size, deadline: Deadline) -> Option<u64> {
+    port.read_group(Which::OrderId(order.id), deadline).await.ok()?;
+    let logged = port.view.get(order.id)?;
+    logged
+        .amendment
+        .as_ref()
+        .filter(|last| last.serial > order.serial && size.is_of(last))
+        .map(|last| last.serial)
 }
 
 /// Waits until the log has the outcome of an amendment to this size. Returns the order if it was applied, or
