@@ -274,13 +274,18 @@ fn message_rate_must_not_refuse_successor() {
 
 #[test]
 fn unknown_sale_may_block_the_next() {
-    let blocked = |code| {
+    let blocked = |code, outage_end_ms, at_ms| {
         let answer = || Answer::Refused(vec!["LIMIT".into()], "order 7 counts against the position".into());
-        let story = protected().status(NOW - 1, code, "").with(|record| record.outages.push(0..NEVER));
-        (0..3).fold(story, |story, attempt| story.asks(Purpose::Exit, NOW + attempt, answer()))
+        let story =
+            protected().status(at_ms - 1, code, "").with(|record| record.outages.push(0..outage_end_ms));
+        (0..3).fold(story, |story, attempt| story.asks(Purpose::Exit, at_ms + attempt, answer()))
     };
-    blocked("orders_unresolved").has(&[]);
-    blocked("standbys_missing").has(&[Harm::ExitTrapped]);
+    blocked("orders_unresolved", NEVER, NOW).has(&[]);
+    blocked("standbys_missing", NEVER, NOW).has(&[Harm::ExitTrapped]);
+
+    // The proof of absence has its time after the outage, and no more.
+    blocked("orders_unresolved", 1, RECOVERY_MS).has(&[]);
+    blocked("orders_unresolved", 1, RECOVERY_MS + 1).has(&[Harm::ExitTrapped]);
 }
 
 #[test]

@@ -60,7 +60,7 @@ impl Excuse {
             applies: oversized_successor,
         },
         Self {
-            name: "a Spot sale was refused in an outage, while an earlier one had an unknown outcome",
+            name: "a Spot sale was refused while an outage had left the outcome of another unknown",
             applies: behind_unknown_sale,
         },
         // No silence.
@@ -285,15 +285,17 @@ fn oversized_successor(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     Some(finding.harm == Harm::NextStopRefused(Obstacle::Desk) && size(quantity) > greatest)
 }
 
-/// Excuses a sale that was refused in an outage because an earlier sale had an unknown outcome. That one may
-/// have traded, and both together would exceed the position.
+/// Excuses a sale that was refused because an earlier sale had an unknown outcome. That one may have traded,
+/// and both together would exceed the position. Its proof of absence can outlast the outage that caused it,
+/// but by no more than [`RECOVERY_MS`].
 fn behind_unknown_sale(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let Answer::Refused(_, message) = &finding.request?.answer else { return None };
     let is_unknown = record.statuses_in(0..finding.at_ms).last()?.shows(&["orders_unresolved"]);
-    let is_in_outage = record.outages.iter().any(|outage| outage.contains(&finding.at_ms));
+    let until_proof = |outage: &Range<u64>| outage.start..outage.end.saturating_add(RECOVERY_MS);
+    let is_near_outage = record.outages.iter().any(|outage| until_proof(outage).contains(&finding.at_ms));
 
     let is_behind_sale = message.contains("counts against the position");
-    Some(finding.harm == Harm::ExitTrapped && is_behind_sale && is_unknown && is_in_outage)
+    Some(finding.harm == Harm::ExitTrapped && is_behind_sale && is_unknown && is_near_outage)
 }
 
 /// Excuses a missing problem if, within the last [`NOTICE_MS`], `status` showed no leader or reported that

@@ -30,7 +30,8 @@ pub const SILENT_STREAM_MS: u64 = 15_000;
 /// Time in which a request that has left the leader can still reach the exchange: the window of an order.
 pub const IN_FLIGHT_MS: u64 = 2_000;
 
-/// Time after an outage within which a flatten must have sold a position, or put its stop back.
+/// Time after an outage within which each outcome must be known, and a flatten must have sold a position or
+/// put its stop back.
 pub const RECOVERY_MS: u64 = 30_000;
 
 /// Kind of breach.
