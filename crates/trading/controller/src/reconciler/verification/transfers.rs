@@ -6,12 +6,13 @@
 
 use std::collections::BTreeSet;
 
-use domain::Asset;
 use domain::limits::TRANSFERS_KEPT;
 use domain::trading::Total;
 use domain::trading::balance::{BalanceEntry, Balances, Transfer};
 use domain::trading::journal::comparison::Period;
-use domain::trading::journal::{Books, Verified};
+use domain::trading::journal::entry::BalanceChange;
+use domain::trading::journal::{Books, List, Movement, Verified};
+use domain::{Asset, Serial};
 use planted::Bug;
 use venue::{ReadError, WalletEntry};
 
@@ -40,25 +41,56 @@ impl Reconciler<'_> {
 
         // A period is verified only by a comparison that finds nothing to book.
         loop {
-            let (read_at, missed, event_only) = {
-                let state = self.state();
-                let (trading, account) = (state.trading(), &self.handle.account);
-                let (logged, books) = trading
-                    .balances
-                    .get(account)
-                    .zip(trading.journal.books.get(account))
-                    .ok_or_else(|| local_error("the account was removed"))?;
+            let (read_at, mut logged, books) = self.logged_wallet()?;
+            let newest = logged.transfers.clone();
+            logged
+                .transfers
+                .extend(self.older_transfers(&newest, Period { from_ms: since_ms, ..period }).await?);
 
-                let histories = Histories { entries: &history.entries, since_ms, period, logged, books };
-                (state.serial(), histories.missed()?, histories.event_only())
-            };
-
+            let histories =
+                Histories { entries: &history.entries, since_ms, period, logged: &logged, books: &books };
+            let missed = histories.missed()?;
             if missed.is_empty() || planted::is_active(Bug::TransfersUnverified) {
+                let event_only = histories.event_only().intersection(&newest).cloned().collect();
                 let verified = Verified { event_only, ..pass.verified(period, read_at, None) };
                 return self.record_verified(verified).await;
             }
             self.book_transfers(missed).await?;
         }
+    }
+
+    /// Returns the serial of the state, and the balances and the books of the account at that moment.
+    fn logged_wallet(&self) -> Result<(Serial, Balances, Books), ReadError> {
+        let state = self.state();
+        let (trading, account) = (state.trading(), &self.handle.account);
+        let (logged, books) = trading
+            .balances
+            .get(account)
+            .zip(trading.journal.books.get(account))
+            .ok_or_else(|| local_error("the account was removed"))?;
+        Ok((state.serial(), logged.clone(), books.clone()))
+    }
+
+    /// Returns the transfers of a period that only the journal has, because the state keeps just the
+    /// `newest`.
+    async fn older_transfers(
+        &self,
+        newest: &BTreeSet<Transfer>,
+        period: Period,
+    ) -> Result<Vec<Transfer>, ReadError> {
+        let oldest_kept = newest.first().filter(|_| newest.len() >= TRANSFERS_KEPT);
+        let Some(to_ms) = oldest_kept.map(|oldest| oldest.venue_ms).filter(|ms| *ms >= period.from_ms) else {
+            return Ok(Vec::new());
+        };
+
+        let journaled = self.read_journaled(&List::Wallet, Period { to_ms, ..period }).await?;
+        let transfers = journaled.movements.into_iter().filter_map(|movement| match movement {
+            Movement::Balance(BalanceChange { venue_ms, asset, amount, .. }) => {
+                Some(Transfer { venue_ms, asset, amount })
+            }
+            _ => None,
+        });
+        Ok(transfers.collect())
     }
 
     async fn book_transfers(&self, transfers: Vec<Transfer>) -> Result<(), ReadError> {
@@ -79,7 +111,10 @@ impl Histories<'_> {
     /// Returns transfers that the log lacks. Fails if their amounts are not certain yet.
     fn missed(&self) -> Result<Vec<Transfer>, ReadError> {
         let assets = BTreeSet::from_iter(self.entries.iter().map(|entry| &entry.transfer.asset));
-        let bookable = self.bookable_from_ms()..self.period.to_ms;
+
+        // The event of an earlier entry can lie before the histories, where it is not paired.
+        let paired_from_ms = self.since_ms + WALLET_ENTRY_DELAY_MS_MAX;
+        let bookable = self.period.begun_ms.max(paired_from_ms)..self.period.to_ms;
 
         let mut missed = Vec::new();
         for asset in assets.into_iter().filter(|asset| self.logged.has_room_for(asset)) {
@@ -92,14 +127,6 @@ impl Histories<'_> {
             }
         }
         Ok(missed)
-    }
-
-    /// Returns the time before which an entry may be booked, although it has found no partner.
-    fn bookable_from_ms(&self) -> i64 {
-        let transfers = &self.logged.transfers;
-        let oldest_kept = transfers.first().filter(|_| transfers.len() >= TRANSFERS_KEPT);
-        let paired_from_ms = oldest_kept.map_or(self.since_ms, |oldest| oldest.venue_ms.max(self.since_ms));
-        self.period.begun_ms.max(paired_from_ms + WALLET_ENTRY_DELAY_MS_MAX)
     }
 
     /// Returns the entries that explain an accepted finding exactly. They can be of any history.

@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
+use domain::limits::TRANSFERS_KEPT;
 use domain::trading::Total;
+use domain::trading::journal::List;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
@@ -40,6 +42,27 @@ async fn canceling_transfers_are_booked_once() {
         assert_eq!(harness.transferred_amounts().await, [parse("-101"), parse("101")]);
     }
     harness.judge_books("").await;
+}
+
+/// The state keeps only the newest transfers. The first deposit has left it, and must not be booked again.
+#[tokio::test(start_paused = true)]
+async fn transfers_beyond_the_kept_ones_are_verified() {
+    let harness = opened().await;
+    for amount in 1..=TRANSFERS_KEPT + 1 {
+        let deposit = json!({"kind": "deposit", "asset": "USDT", "amount": amount.to_string()});
+        harness.call_simulator("POST", "/wallet", deposit).await;
+        sleep(Duration::from_millis(50)).await;
+    }
+    for kind in ["deposit", "withdrawal"] {
+        harness.miss(json!({"kind": kind, "asset": "USDT", "amount": "5000"})).await;
+    }
+
+    for _ in 0..2 {
+        harness.run_verification().await;
+        let movements = harness.movements().await;
+        let transfers = movements.iter().filter(|movement| movement.list() == Some(List::Wallet));
+        assert_eq!(transfers.count(), TRANSFERS_KEPT + 3);
+    }
 }
 
 /// Convert can concern another wallet, so it is booked only to explain a difference.
