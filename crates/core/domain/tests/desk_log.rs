@@ -216,6 +216,7 @@ scripts! { Script, "tests/desk_log",
     resolve_quarantined
     resolve_unknown
     restore_ends_flatten
+    restore_invents_no_loss
     restore_keeps_final_revision
     restore_skips_lost_revisions
     restored

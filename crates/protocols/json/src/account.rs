@@ -228,7 +228,7 @@ pub struct Adjust {
     #[schema(required, examples("0.5"))]
     pub by: String,
     pub from: Option<Source>,
-    /// The cost of one unit. Default: the market price.
+    /// The cost of one unit. Default: the market price, or for restored trades their average price.
     pub price: Option<String>,
     /// An idempotency key: the same adjustment under it changes nothing again. Needs feature level 8.
     pub key: Option<String>,

@@ -54,7 +54,7 @@ pub enum PositionCommand {
         /// Take the quantity from these trades. The position of the account then stays as it is.
         #[arg(long, ignore_case = true)]
         from: Option<Source>,
-        /// Cost of one unit. Default: the market price.
+        /// Cost of one unit. Default: the market price, or for restored trades their average price.
         #[arg(long)]
         price: Option<String>,
         /// Idempotency key. With it, the same command can be repeated after an unknown outcome.

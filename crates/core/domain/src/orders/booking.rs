@@ -118,7 +118,7 @@ impl Order {
     /// Returns a price for quantity that has no fill of its own: the price at which the order counts towards
     /// limits (its valuation), or else its limit price at the venue, or else that of the fill with the
     /// greatest key.
-    pub(crate) fn estimated_price(&self) -> Option<Decimal> {
+    pub fn estimated_price(&self) -> Option<Decimal> {
         let evidence = self.evidence();
         let valuation_price = self.valuation.as_ref().map(|valuation| valuation.price);
         let limit_price = evidence.terms.as_ref().and_then(|(_, terms)| terms.price);

@@ -164,7 +164,7 @@ impl Trading {
 
         // The day's low is taken only now: the loss of one strategy or symbol may be the gain of another
         // under the same limit.
-        self.profits.keep_lowest(day_keys);
+        self.keep_lowest(day_keys);
     }
 
     /// Returns the positions in a symbol of an account. A closed one has only sums, and one without a price
@@ -207,25 +207,22 @@ impl Trading {
     }
 
     /// Moves a quantity from the holdings or from unassigned trades to a strategy or to the holdings,
-    /// together with its cost. The profit of the day stays as it is.
+    /// together with its cost. The account's profit of the day stays as it is.
     pub(crate) fn adjust(
         &mut self,
         adjustment: &Adjustment,
         market_price: Option<Decimal>,
         level: FeatureLevel,
     ) {
-        let Adjustment { quantity, price, .. } = adjustment;
-        let quantity = Total::from(*quantity);
+        let quantity = Total::from(adjustment.quantity);
 
         // `None` is the holdings. They are in no position, so nothing is booked for them.
         let source = adjustment.source();
         let target = adjustment.target();
 
-        // Without a market price, the price at which the source or else the target was last valued takes its
-        // place.
-        let market_price =
-            market_price.or_else(|| source.iter().chain(&target).find_map(|key| self.valued_at(key)));
-        let unit_cost = price.or(market_price);
+        let unit_cost = self.price_of_adjustment(adjustment, market_price);
+        let market_price = market_price.or_else(|| self.last_valuation(adjustment));
+        self.take_back_false_loss(adjustment);
 
         if let Some((source, unit_cost)) = source.as_ref().zip(unit_cost)
             && level >= level::ASSIGNED_SALES_KEEP_NO_PROFIT
@@ -241,6 +238,23 @@ impl Trading {
                 self.forget_old_fees_if_flat(&key);
             }
         }
+    }
+
+    /// Returns the one price at which an adjustment moves its quantity out of its source and into its target.
+    /// Restored trades were the strategy's own, so it gets them for what they have cost.
+    pub(crate) fn price_of_adjustment(
+        &self,
+        adjustment: &Adjustment,
+        market_price: Option<Decimal>,
+    ) -> Option<Decimal> {
+        let restored_cost = || self.average_price(&adjustment.restored_to_strategy()?.0);
+        adjustment.price.or_else(restored_cost).or(market_price).or_else(|| self.last_valuation(adjustment))
+    }
+
+    /// Returns the price at which the source of an adjustment, or else its target, was last valued. It takes
+    /// the place of a missing market price.
+    fn last_valuation(&self, adjustment: &Adjustment) -> Option<Decimal> {
+        adjustment.source().iter().chain(&adjustment.target()).find_map(|key| self.valued_at(key))
     }
 
     /// Returns the average price of an open position by the journal, if the account has one.

@@ -210,6 +210,11 @@ impl Adjustment {
         self.to.clone().map(|strategy| self.position_of(Holder::Strategy(strategy)))
     }
 
+    /// Returns its source and its target, if it gives restored trades to a strategy.
+    pub(crate) fn restored_to_strategy(&self) -> Option<(PositionKey, PositionKey)> {
+        self.source().filter(|source| source.holder == Holder::Restored).zip(self.target())
+    }
+
     /// Returns a hash of its fields.
     pub fn payload(&self) -> u64 {
         let Self { account, symbol, position_side, from, to, quantity, price } = self;

@@ -48,7 +48,7 @@ impl Trading {
             day_keys.extend(NotionalKey::all(&key, &quote));
             self.profits.unpriced_fees.remove(&(key, asset));
         }
-        self.profits.keep_lowest(day_keys);
+        self.keep_lowest(day_keys);
     }
 
     /// Returns the symbols of a venue whose prices are needed for the fees that the desk pays there.

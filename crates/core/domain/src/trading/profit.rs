@@ -108,7 +108,7 @@ impl DayProfit {
 
 impl Profits {
     /// Adds a change of a position's profit to the day of every limit that covers it. The day's lowest profit
-    /// stays until [`Self::keep_lowest`].
+    /// stays until `Trading::keep_lowest`.
     pub(crate) fn add_to_day(&mut self, position: &PositionKey, quote: &Asset, change: Total) {
         if change.is_zero() {
             return;
@@ -120,15 +120,6 @@ impl Profits {
         }
         if let Some(profit) = self.unassigned_today.get_mut(position) {
             *profit = profit.plus(change);
-        }
-    }
-
-    /// Records the present profit of the day as its lowest, for each of these keys where it is a new low.
-    pub(crate) fn keep_lowest(&mut self, keys: impl IntoIterator<Item = NotionalKey>) {
-        for key in keys {
-            if let Some(day) = self.today.get_mut(&key) {
-                day.lowest = day.lowest.min(day.now);
-            }
         }
     }
 

@@ -10,8 +10,9 @@ use std::collections::BTreeMap;
 
 use crate::digest::Hasher;
 use crate::trading::account::AccountMode;
-use crate::trading::block::{TradingBlock, TradingBlocks};
+use crate::trading::block::{BlockCause, TradingBlock, TradingBlocks};
 use crate::trading::configuration::Configuration;
+use crate::trading::records::Trading;
 use crate::{AccountId, Symbol, VenueId};
 
 /// Last term in which each account was *reconciled*: its orders and trades were compared with the venue. A
@@ -22,6 +23,15 @@ pub struct Reconciled {
     /// Trading blocks of gateway accounts; never empty ones. They outlast a term: the next leader corrects
     /// them.
     pub blocks: BTreeMap<AccountId, TradingBlocks>,
+}
+
+impl Trading {
+    /// Returns whether the log can still lack lost trades in a symbol.
+    pub(crate) fn is_unread_since_recovery(&self, account: &AccountId, symbol: &Symbol) -> bool {
+        let block = self.reconciled.blocks.get(account).and_then(|blocks| blocks.symbols.get(symbol));
+        let is_unread = block.is_some_and(|block| block.cause == BlockCause::Unread);
+        self.switches.is_recovering && (is_unread || !self.reconciled.terms.contains_key(account))
+    }
 }
 
 impl Reconciled {

@@ -186,8 +186,10 @@ impl Reconciler<'_> {
         // An order that is known only by its trades is looked up next. Without the name under which it was
         // placed, its trades might count twice: for an external order, and for an order of the cluster.
         let unlisted = self.unlisted_by_id(symbol, Order::venue_order_id);
-        let known: BTreeMap<&VenueOrderId, OrderId> =
-            by_order.keys().filter_map(|id| Some((id, self.only_order_with(symbol, id)?))).collect();
+        let known: BTreeMap<&VenueOrderId, OrderId> = by_order
+            .iter()
+            .filter_map(|(id, trades)| Some((id, self.only_order_of(symbol, &trades[0])?)))
+            .collect();
         let unknown = by_order.keys().filter(|id| !known.contains_key(id));
         let wanted = unknown.chain(unlisted.keys()).cloned().collect();
         let found = self.look_up(symbol, wanted).await?;
@@ -263,15 +265,16 @@ impl Reconciler<'_> {
         unlisted
     }
 
-    /// Returns the order in the log with this id; `None` if there is none, or several. An exchange that was
-    /// reset uses its ids again.
-    fn only_order_with(&self, symbol: &Symbol, id: &VenueOrderId) -> Option<OrderId> {
-        let name = (self.handle.account.clone(), symbol.clone(), id.clone());
+    /// Returns the order in the log that has the order id of a trade. An exchange that was reset uses its ids
+    /// again, so it is `None` if several have it, or if the trade contradicts the only one.
+    fn only_order_of(&self, symbol: &Symbol, trade: &Trade) -> Option<OrderId> {
+        let name = (self.handle.account.clone(), symbol.clone(), trade.key.venue_order_id.clone());
         let state = self.state();
         let mut orders = state.orders().claiming(&name);
+        let only = orders.next().filter(|_| orders.next().is_none())?;
 
-        let first = orders.next()?;
-        orders.next().is_none().then_some(first.id)
+        let has_other_side = only.side().zip(trade.side).is_some_and(|(ordered, traded)| ordered != traded);
+        (!has_other_side && !only.was_filled_before(trade.fill.venue_ms)).then_some(only.id)
     }
 
     /// Queries the status of these orders. One query may answer only some of them.

@@ -10,14 +10,14 @@ use planted::Bug;
 use crate::desk::journal::{self, Cause, Recount};
 use crate::desk::{DeskMut, order_store};
 use crate::trading::command::{Adjustment, TradingAnswer};
-use crate::trading::counters::NotionalKey;
+use crate::trading::day_loss::limits_of_strategy;
 use crate::trading::journal::command::Assignment;
 use crate::trading::journal::entry::PositionChange;
 use crate::trading::journal::lot::Effect;
 use crate::trading::journal::{Kind, Movement};
 use crate::trading::profit::PositionSums;
 use crate::trading::venue::Instrument;
-use crate::trading::{Holder, Owner, PositionKey, SwitchResult, Total};
+use crate::trading::{Holder, PositionKey, SwitchResult, Total, Trading};
 use crate::{AccountId, Audit, Refusal};
 
 /// Applies an assignment. Answers [`TradingAnswer::Unknown`] if the desk lacks its names, and
@@ -66,10 +66,10 @@ pub(super) fn assign(
 
 /// Gives the strategy of an adjustment the closed trades of the restored position that it has emptied.
 pub(super) fn follow_adjustment(desk: &mut DeskMut<'_>, adjustment: &Adjustment) {
-    let Some((source, target)) = adjustment.source().zip(adjustment.target()) else { return };
+    let Some((source, target)) = adjustment.restored_to_strategy() else { return };
     let Some(books) = desk.trading.journal.books.get(&source.account) else { return };
     let Some(&traded_ms) = books.unassigned.get(&source) else { return };
-    if source.holder != Holder::Restored || !desk.trading.quantity(&source).is_zero() {
+    if !desk.trading.quantity(&source).is_zero() {
         return;
     }
 
@@ -104,7 +104,7 @@ fn move_open_quantity(desk: &mut DeskMut<'_>, adjustment: &Adjustment, instrumen
 
 /// Journals the quantity that an adjustment has just moved.
 fn journal_quantity(desk: &mut DeskMut<'_>, adjustment: &Adjustment, at_ms: i64) {
-    let cause = Cause { price: adjustment.price, ..Cause::new(Kind::Assignment, at_ms) };
+    let cause = Cause::of_adjustment(desk.view(), adjustment, at_ms);
     Recount::begin(desk.view(), cause).expect("an account has books only with a journal").end(desk);
 }
 
@@ -115,8 +115,7 @@ fn move_closed_trades(
     instrument: &Instrument,
     at_ms: i64,
 ) {
-    let today = desk.trading.profits.unassigned_today.remove(source).unwrap_or_default();
-    charge_loss(desk, target, instrument, today);
+    charge_loss(desk.trading, source, target);
 
     let profit = profit_of(desk, source, instrument);
     let trading = &mut **desk.trading;
@@ -153,19 +152,14 @@ fn move_closed_trades(
     }
 }
 
-/// Counts today's `profit` of assigned trades in the day of their strategy, if it is a loss. The account's
-/// limits have counted it already. A gain must not make room under the strategy's.
-fn charge_loss(desk: &mut DeskMut<'_>, position: &PositionKey, instrument: &Instrument, profit: Total) {
-    if profit >= Total::ZERO {
-        return;
+/// Counts today's profit of assigned trades in the day of their strategy, if it is a loss. A gain must not
+/// make room under the strategy's limits.
+fn charge_loss(trading: &mut Trading, source: &PositionKey, target: &PositionKey) {
+    let profit = trading.profits.unassigned_today.remove(source).unwrap_or_default();
+    if profit < Total::ZERO {
+        trading.move_day_profit(source, target, profit);
     }
-
-    let of_strategy = |key: &NotionalKey| matches!(key.limit.owner, Owner::Strategy(_));
-    for key in NotionalKey::all(position, &instrument.quote).filter(of_strategy) {
-        let day = desk.trading.profits.today.entry(key).or_default();
-        day.now = day.now.plus(profit);
-        day.lowest = day.lowest.min(day.now);
-    }
+    trading.keep_lowest(limits_of_strategy(trading, target));
 }
 
 fn profit_of(desk: &DeskMut<'_>, position: &PositionKey, instrument: &Instrument) -> Total {

@@ -8,7 +8,7 @@ use planted::Bug;
 
 use super::{futures, prices, stray_reports};
 use crate::desk::{DeskMut, DeskView, order_store};
-use crate::limits::{REPORTED_FEE_BPS_MAX, TRADE_TIME_SKEW_MS_MAX};
+use crate::limits::REPORTED_FEE_BPS_MAX;
 use crate::orders::command::OrderAnswer;
 use crate::orders::order::{Origin, Sender};
 use crate::orders::reason::{Fault, Field};
@@ -230,7 +230,7 @@ pub fn find_reported<'a>(desk: DeskView<'a>, report: &Report) -> Option<&'a Row>
 
         // Of two orders with one id, a trade belongs to the one that is nearer to it in time.
         let possible = desk.orders.claiming(&name).filter(|order| !is_of_later_order(report, order));
-        possible.min_by_key(|order| report.venue_ms.zip(order.venue.venue_ms).map(|(a, b)| a.abs_diff(b)))
+        possible.min_by_key(|order| distance_ms(report, order).unwrap_or(u64::MAX))
     };
     let as_stop = || {
         let mut resting = desk.orders.resting(&report.account, &report.symbol);
@@ -238,6 +238,12 @@ pub fn find_reported<'a>(desk: DeskView<'a>, report: &Report) -> Option<&'a Row>
     };
     let found = named.or_else(|| report.venue_order_ids().find_map(by_venue)).or_else(as_stop);
     found.filter(|row| row.matches(report))
+}
+
+/// Returns the time between a report and the last one about an order, by the venue's clock.
+fn distance_ms(report: &Report, order: &Order) -> Option<u64> {
+    let reported_ms = report.venue_ms.or_else(|| report.trades().first()?.1.venue_ms)?;
+    Some(reported_ms.abs_diff(order.venue.venue_ms?))
 }
 
 /// Returns whether a report contradicts the Spot order that has its id at the venue. A venue that was reset
@@ -254,14 +260,11 @@ fn is_of_later_order(report: &Report, order: &Order) -> bool {
     });
 
     // Only a bust comes after the last fill.
-    let filled_ms = order.venue.venue_ms.filter(|_| order.venue.ends.filled);
-    let is_late = |at_ms: Option<i64>| {
-        filled_ms.is_some_and(|ms| at_ms > Some(ms.saturating_add(TRADE_TIME_SKEW_MS_MAX)))
-    };
-    let trades_again = report.trades().iter().any(|(_, fill)| !fill.is_bust && is_late(fill.venue_ms));
+    let trades_again =
+        report.trades().iter().any(|(_, fill)| !fill.is_bust && order.was_filled_before(fill.venue_ms));
     let has_other_quantity = terms.is_some_and(|(new, (_, old))| new.quantity != old.quantity);
 
-    has_other_terms || trades_again || has_other_quantity && is_late(report.venue_ms)
+    has_other_terms || trades_again || has_other_quantity && order.was_filled_before(report.venue_ms)
 }
 
 /// Returns how much the reports of bots count on the order's account. They are hints if the desk no

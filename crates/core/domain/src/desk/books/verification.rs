@@ -220,12 +220,13 @@ fn book_corrections(desk: &mut DeskMut<'_>, account: &AccountId, trades: Vec<Tra
     let day_before = desk.trading.profits.today.clone();
     let level = desk.clock.level;
 
-    for trade in trades {
+    for trade in &trades {
         count_in_its_day(desk.trading, trade.venue_ms, |trading| {
             trading.count_execution(&trade.change, level)
         });
-        journal::book_trade(desk, trade);
     }
+    journal::book_trades(desk, trades);
+
     for payment in payments {
         let position = desk.trading.position_paying(account, &payment.income);
         count_in_its_day(desk.trading, payment.income.venue_ms, |trading| {

@@ -12,7 +12,7 @@ use super::writing::book;
 use crate::desk::{DeskMut, DeskView};
 use crate::limits::TRADE_TIME_SKEW_MS_MAX;
 use crate::trading::balance::BalanceEntry;
-use crate::trading::command::TradingAction;
+use crate::trading::command::{Adjustment, TradingAction};
 use crate::trading::futures::books::{FindingKind, FuturesEntry};
 use crate::trading::journal::acceptances::Accepted;
 use crate::trading::journal::entry::{BalanceChange, PositionChange};
@@ -60,11 +60,20 @@ impl Cause {
             }
             TradingAction::AcceptFinding { id, .. } => Self::of_finding(desk, *id),
             TradingAction::AdjustPosition { adjustment, audit, .. } => {
-                Some(Self { price: adjustment.price, ..Self::new(Kind::Assignment, audit.wall_ms) })
+                Some(Self::of_adjustment(desk, adjustment, audit.wall_ms))
             }
             TradingAction::Configure { audit, .. } => Some(Self::new(Kind::Assignment, audit.wall_ms)),
             _ => None,
         }
+    }
+
+    /// Returns the cause of an adjustment. Its source and its target can be valued at different prices, but
+    /// the quantity must move at one, or else the move would make a profit.
+    pub(crate) fn of_adjustment(desk: DeskView<'_>, adjustment: &Adjustment, at_ms: i64) -> Self {
+        let now_ms = desk.clock.wall_ms().unwrap_or_default();
+        let market_price = desk.trading.market_price(&adjustment.account, &adjustment.symbol, now_ms);
+        let price = desk.trading.price_of_adjustment(adjustment, market_price);
+        Self { price, ..Self::new(Kind::Assignment, at_ms) }
     }
 
     /// Returns the cause of an accepted finding, which is dated at the beginning of its difference.

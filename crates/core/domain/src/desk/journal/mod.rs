@@ -18,5 +18,5 @@ pub use trades::time_of_fill;
 
 pub(crate) use closing::{close_day, note_restore};
 pub(crate) use differences::{Cause, Recount};
-pub(crate) use trades::{book_payment, book_trade, book_transfer, count_fills};
+pub(crate) use trades::{book_payment, book_trades, book_transfer, count_fills};
 pub(crate) use writing::{book, write_entries};

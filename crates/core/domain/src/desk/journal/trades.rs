@@ -59,9 +59,7 @@ pub(crate) fn count_fills(
         trades.push(Trade { venue_ms, change, order: Some(after.id) });
     }
 
-    for trade in without_repetitions(trades) {
-        book_trade(desk, trade);
-    }
+    book_trades(desk, without_repetitions(trades));
     returned
 }
 
@@ -113,9 +111,25 @@ fn without_repetitions(trades: Vec<Trade>) -> impl Iterator<Item = Trade> {
     undone.into_values().chain(added)
 }
 
-/// Journals a trade that has counted already. One in a symbol outside the desk moves no known asset, and gets
-/// no entry.
-pub(crate) fn book_trade(desk: &mut DeskMut<'_>, trade: Trade) {
+/// Journals trades that have counted already.
+///
+/// A stand-in is taken back after the fills that replace it, if it would reduce its position. Otherwise the
+/// position could cross zero for a moment, and realise a profit that no trade has made.
+pub(crate) fn book_trades(desk: &mut DeskMut<'_>, trades: impl IntoIterator<Item = Trade>) {
+    let must_wait = |trade: &Trade| {
+        let books = desk.trading.journal.books.get(&trade.position().account);
+        let lot = books.and_then(|books| books.lots.get(trade.position()));
+        let takes_back_stand_in = trade.change.is_undone && trade.change.fill.is_none();
+        takes_back_stand_in && lot.is_some_and(|lot| lot.is_reduced_by(trade.change.bought()))
+    };
+
+    let mut trades = Vec::from_iter(trades);
+    trades.sort_by_key(must_wait);
+    trades.into_iter().for_each(|trade| book_trade(desk, trade));
+}
+
+/// A trade in a symbol outside the desk moves no known asset, and gets no entry.
+fn book_trade(desk: &mut DeskMut<'_>, trade: Trade) {
     let configuration = desk.trading.configuration.clone();
     let position = trade.position().clone();
     let Some(instrument) = configuration.instrument_of(&position.account, &position.symbol) else { return };

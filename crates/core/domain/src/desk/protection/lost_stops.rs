@@ -123,7 +123,9 @@ pub(super) fn is_lost_to_market(desk: DeskView<'_>, key: &PositionKey, stop: &Or
 /// for no known cause.
 fn is_bare_after_recovery(desk: DeskView<'_>, key: &PositionKey, stops: &PositionStops<'_>) -> bool {
     // Until the leader has read the symbol again, the exchange can have a stop that the log lacks.
-    if !desk.trading.switches.is_recovering || desk.is_unread_since_recovery(&key.account, &key.symbol) {
+    if !desk.trading.switches.is_recovering
+        || desk.trading.is_unread_since_recovery(&key.account, &key.symbol)
+    {
         return false;
     }
 

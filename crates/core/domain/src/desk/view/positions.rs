@@ -5,8 +5,8 @@ use super::DeskView;
 use crate::orders::Side;
 use crate::trading::account::AccountMode;
 use crate::trading::strategy::Strategy;
-use crate::trading::{BlockCause, Market, PositionKey, Total};
-use crate::{AccountId, LeaseName, Symbol, level};
+use crate::trading::{Market, PositionKey, Total};
+use crate::{AccountId, LeaseName, level};
 
 // Strategy and rules.
 impl<'a> DeskView<'a> {
@@ -51,14 +51,6 @@ impl<'a> DeskView<'a> {
     /// Returns whether a position can be adjusted although the desk no longer has its names.
     pub fn is_left_behind(self, key: &PositionKey) -> bool {
         self.clock.level >= level::RISK_RULES && !self.trading.quantity(key).is_zero()
-    }
-
-    /// Returns whether the log can still lack lost trades in a symbol.
-    pub(crate) fn is_unread_since_recovery(self, account: &AccountId, symbol: &Symbol) -> bool {
-        let reconciled = &self.trading.reconciled;
-        let block = reconciled.blocks.get(account).and_then(|blocks| blocks.symbols.get(symbol));
-        let is_unread = block.is_some_and(|block| block.cause == BlockCause::Unread);
-        self.trading.switches.is_recovering && (is_unread || !reconciled.terms.contains_key(account))
     }
 }
 

@@ -140,7 +140,7 @@ impl Trading {
         sums.income = sums.income.plus(amount);
 
         self.profits.add_to_day(&key, &income.asset, amount);
-        self.profits.keep_lowest(NotionalKey::all(&key, &income.asset));
+        self.keep_lowest(NotionalKey::all(&key, &income.asset));
     }
 
     /// Returns the position in whose profit income counts. The venue names no side, so in hedge mode it is

@@ -89,7 +89,7 @@ impl Lot {
         quantity.times(self.average().unwrap_or(fallback))
     }
 
-    fn is_reduced_by(self, quantity: Total) -> bool {
+    pub(crate) fn is_reduced_by(self, quantity: Total) -> bool {
         self.is_on_side_of(quantity.negated())
     }
 

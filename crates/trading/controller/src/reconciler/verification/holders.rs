@@ -9,6 +9,7 @@ use consensus::archive::HistoryExtent;
 use domain::desk::journal::time_of_fill;
 use domain::orders::booking::Booking;
 use domain::orders::id::{ClientOrderId, OrderId};
+use domain::orders::intent::Side;
 use domain::orders::order::{Order, Sender};
 use domain::orders::report::OrderName;
 use domain::orders::table::Row;
@@ -16,7 +17,7 @@ use domain::trading::execution::ExecutionChange;
 use domain::trading::journal::Trade;
 use domain::trading::journal::comparison::Difference;
 use domain::trading::{Holder, PositionKey};
-use domain::{Symbol, VenueOrderId};
+use domain::{Decimal, Symbol, VenueOrderId};
 use venue::{OrderLookup, ReadError};
 
 use crate::reconciler::{Reconciler, local_error};
@@ -49,7 +50,12 @@ impl Reconciler<'_> {
         let mut corrections = Vec::new();
         for Difference { missing, wrong } in differences {
             corrections.extend(wrong.iter().map(Trade::reversed));
-            let Some(trade) = missing else { continue };
+            let Some(trade) = missing else {
+                for doubled in &wrong {
+                    corrections.extend(self.stand_in_taken_twice(doubled).await?);
+                }
+                continue;
+            };
 
             // An entry with the right side and a wrong amount was on the right order.
             let side = trade.change.execution.side;
@@ -72,6 +78,26 @@ impl Reconciler<'_> {
             }
         }
         Ok(corrections)
+    }
+
+    /// Returns the stand-in to book again, if a doubled entry has replaced it a second time. That happens if
+    /// the fast path gets a fill after the verification has booked it.
+    async fn stand_in_taken_twice(&self, doubled: &Trade) -> Result<Option<Trade>, ReadError> {
+        let Some(id) = doubled.order else { return Ok(None) };
+        let Some(order) = self.find_order(id).await?.filter(|it| it.resolution.is_some()) else {
+            return Ok(None);
+        };
+
+        let journaled = {
+            let state = self.state();
+            let books = state.trading().journal.books.get(&self.handle.account);
+            books.and_then(|books| books.stand_ins.get(&id).copied()).unwrap_or_default().decimal()
+        };
+        let is_buy = doubled.change.execution.side == Side::Buy;
+        let standing = if is_buy { journaled } else { journaled.negated() };
+
+        let is_overdrawn = standing < order.booking().map_or(Decimal::ZERO, |booking| booking.quantity);
+        Ok(is_overdrawn.then(|| stand_in_for(&order, doubled)))
     }
 
     /// Returns the order that explains a trade, from the memory or from the history.
@@ -170,7 +196,6 @@ fn explains(order: &Order, trade: &Trade) -> bool {
 fn entries_for_order(order: &Order, trade: Trade) -> Vec<Trade> {
     let trade = Trade { order: Some(order.id), ..trade };
     let key = trade.change.fill.as_ref();
-    let execution = &trade.change.execution;
 
     let stand_in = match time_of_fill(order, key) {
         // A bot has reported the fill with a false time, at which the journal has it.
@@ -178,18 +203,21 @@ fn entries_for_order(order: &Order, trade: Trade) -> Vec<Trade> {
             Some(Trade { venue_ms, ..trade.clone() }).filter(|entry| !entry.is_same_trade(&trade))
         }
         // Its quantity was booked as suspense.
-        None => order.booking().map(|Booking { price, .. }| {
-            let booking = Booking { quantity: execution.quantity, price };
-            let change =
-                ExecutionChange::of_booking(execution.key.clone(), order.market, execution.side, booking);
-            Trade {
-                change,
-                venue_ms: time_of_fill(order, None).unwrap_or(trade.venue_ms),
-                order: trade.order,
-            }
-        }),
+        None => order.booking().map(|_| stand_in_for(order, &trade)),
     };
     stand_in.iter().map(Trade::reversed).chain([trade]).collect()
+}
+
+/// Returns the entry that stands for the quantity of a trade while its order lacks the fill.
+fn stand_in_for(order: &Order, trade: &Trade) -> Trade {
+    let execution = &trade.change.execution;
+    let booking =
+        Booking { quantity: execution.quantity, price: order.estimated_price().unwrap_or_default() };
+    Trade {
+        change: ExecutionChange::of_booking(execution.key.clone(), order.market, execution.side, booking),
+        venue_ms: time_of_fill(order, None).unwrap_or(trade.venue_ms),
+        order: Some(order.id),
+    }
 }
 
 fn held_by(mut trade: Trade, holder: Holder) -> Trade {

@@ -81,10 +81,15 @@ impl Harness {
 
     /// Trades at the exchange without the cluster.
     async fn fill_by_hand(&self, side: &str, quantity: &str) {
+        let order_id = self.place_by_hand(side, quantity).await;
+        self.in_market("/fill", json!({"symbol": SYMBOL, "order_id": order_id})).await;
+    }
+
+    /// Places a resting order without the cluster, and returns its id at the exchange.
+    async fn place_by_hand(&self, side: &str, quantity: &str) -> Value {
         let price = if side == "BUY" { "98" } else { "102" };
         let order = json!({"symbol": SYMBOL, "side": side, "type": "LIMIT", "timeInForce": "GTC", "quantity": quantity, "price": price});
-        let placed = self.in_market("/orders", order).await;
-        self.in_market("/fill", json!({"symbol": SYMBOL, "order_id": placed["orderId"]})).await;
+        self.in_market("/orders", order).await["orderId"].take()
     }
 
     /// Makes the price of a row unreadable in this many of the next lists of trades; without a count, in all.

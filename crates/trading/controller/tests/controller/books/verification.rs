@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use controller::limits::VERIFY_INTERVAL_MS;
-use domain::trading::command::{TradingAction, TradingAnswer};
+use domain::trading::command::{Adjustment, TradingAction, TradingAnswer};
 use domain::trading::futures::settings::PositionMode;
-use domain::trading::journal::List;
 use domain::trading::journal::progress::Progress;
-use domain::trading::{Day, Holder, Total};
+use domain::trading::journal::{List, Movement};
+use domain::trading::{Day, Holder, Total, Unassigned};
 use domain::{Action, Serial};
 use serde_json::json;
 use testing::cluster::audit;
@@ -143,6 +143,60 @@ async fn reset_exchange_reverses_nothing() {
     harness.run_verification().await;
     assert_eq!(harness.progress().await.doubt, None);
     assert_eq!(harness.quantities_by_holder().await, expected);
+}
+
+/// The second trade after the reset lies beyond the cursor, so the fast path reads it. It has the order id of
+/// the bot's old order.
+#[tokio::test(start_paused = true)]
+async fn old_order_gets_no_trade_after_reset() {
+    for side in ["BUY", "SELL"] {
+        let harness = with_one_trade().await;
+        let old_order = harness.journaled_trades().await[0].order;
+        sleep(Duration::from_secs(20)).await;
+
+        harness.call_simulator("POST", "/wipe", json!({"restart_ids": true})).await;
+        harness.lose_events().await;
+        let order = harness.place_by_hand(side, "0.5").await;
+        for _ in 0..2 {
+            let part = json!({"symbol": SYMBOL, "order_id": order, "quantity": "0.25"});
+            harness.in_market("/fill", part).await;
+        }
+        harness.run_verification().await;
+
+        let trades = harness.journaled_trades().await;
+        let of_old_order = trades.iter().filter(|trade| trade.order == old_order);
+        assert_eq!((trades.len(), of_old_order.count()), (3, 1), "{side}: {trades:?}");
+    }
+}
+
+/// A correction opens a position at its own price, which is not that of the strategy's position.
+#[tokio::test(start_paused = true)]
+async fn adjustment_makes_no_profit() {
+    let harness = with_one_trade().await;
+    let mut by_hand = harness.journaled_trades().await.remove(0);
+    by_hand.change.execution.key.holder = Holder::ByHand;
+    by_hand.change.execution.price = parse("50");
+    harness.misbook(vec![by_hand]).await;
+
+    let adjustment = Adjustment {
+        account: parse("main"),
+        symbol: parse(SYMBOL),
+        position_side: Default::default(),
+        from: Some(Unassigned::ByHand),
+        to: Some(parse("maker")),
+        quantity: parse("0.5"),
+        price: None,
+    };
+    let adjust = TradingAction::AdjustPosition { adjustment, key: None, audit: Box::new(audit()) };
+    harness.propose(Action::Trading(Box::new(adjust))).await;
+
+    // What the strategy pays for the quantity, the trades by hand receive.
+    let paid = harness.movements().await.into_iter().filter_map(|movement| match movement {
+        Movement::Position(change) => Some(change.effect.cost.minus(change.effect.realized)),
+        _ => None,
+    });
+    let paid = Vec::from_iter(paid);
+    assert!(matches!(paid[..], [first, second] if first == second.negated()), "{paid:?}");
 }
 
 #[tokio::test(start_paused = true)]
