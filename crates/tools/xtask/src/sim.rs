@@ -77,7 +77,7 @@ impl Run {
 /// Runs the seeds that once failed, `count` fresh ones from `first` on, and repeats some of them.
 pub(crate) fn sim(program: &Path, count: u64, first: Option<u64>) -> Result<bool> {
     let first = first.map_or_else(of_the_code, Ok)?;
-    check(program, &regressions()?, &Vec::from_iter(first..first + count), &REFUSALS)
+    check(program, &regressions(REGRESSIONS)?, &Vec::from_iter(first..first + count), &REFUSALS)
 }
 
 /// Runs the first `count` seeds from `first` on that have a futures account, and repeats some of them.
@@ -162,12 +162,13 @@ pub(crate) fn of_the_code() -> Result<u64> {
     Ok(u64::from_str_radix(digits, 16)?)
 }
 
-fn regressions() -> Result<Vec<u64>> {
-    let text = std::fs::read_to_string(root().join(REGRESSIONS))?;
+/// Reads a file of seeds that once failed.
+fn regressions(path: &str) -> Result<Vec<u64>> {
+    let text = std::fs::read_to_string(root().join(path))?;
     let lines = text.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
     let seed = |line: &str| {
         let seed = line.split_whitespace().next().unwrap_or_default();
-        seed.parse().with_context(|| format!("{REGRESSIONS}: {line}"))
+        seed.parse().with_context(|| format!("{path}: {line}"))
     };
     lines.map(seed).collect()
 }

@@ -237,7 +237,7 @@ fn simulate(extent: Extent) -> Result<Vec<bool>> {
     Ok(vec![
         sim::sim(&program, seeds, None)?,
         sim::protection::many(&program, protected, None, None)?,
-        sim::books::many(&program.with_file_name(sim::books::PROGRAM), books, Some(1), None)?,
+        sim::books::many(&program.with_file_name(sim::books::PROGRAM), books, None, None)?,
         planted::check_common_bugs(&program)?,
     ])
 }

@@ -8,7 +8,7 @@
 //! | a closed day does not change in silence | [`closed_day`] |
 //!
 //! It excuses only what the exchange does not list. A trade that a reset has taken from its lists may be
-//! missing. A payment for which it names no wallet may then stay in the same suspense.
+//! missing. A payment for which it names no wallet may stay in the suspense of that trade's asset.
 
 mod agreement;
 mod amounts;

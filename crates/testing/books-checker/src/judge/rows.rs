@@ -23,12 +23,18 @@ impl Judge {
             );
         }
 
-        // Only a difference of its amount ties a payment to this wallet, and a forgotten trade blurs that.
+        // After a reset, another trade can have the id and the quantity of a forgotten one.
+        let still_listed = ledger.rows.iter().filter(|row| !self.forgotten.contains(row));
+        let still_listed: Amounts = still_listed.map(|row| (key(row), row.amount)).collect();
+        let is_lacking = |row: &&Row| journaled.of(&key(row)) == still_listed.of(&key(row));
+        let lacking = Vec::from_iter(self.forgotten.iter().filter(is_lacking));
+        let lacks_forgotten = !lacking.is_empty();
+
+        // Only a difference of its amount ties such a payment to this wallet, and a forgotten trade in the
+        // same asset blurs that.
+        let is_blurred = |row: &Row| row.names_no_wallet && lacking.iter().any(|it| it.asset == row.asset);
         let is_missing = |row: &Row| journaled.of(&key(row)).is_zero();
-        let lacks_forgotten = self.forgotten.iter().any(is_missing);
-        let is_excused = |row: &Row| {
-            is_missing(row) && (self.forgotten.contains(row) || lacks_forgotten && row.names_no_wallet)
-        };
+        let is_excused = |row: &Row| lacking.contains(&row) || is_missing(row) && is_blurred(row);
         let listed =
             ledger.rows.iter().filter(|row| !is_excused(row)).map(|row| (key(row), row.amount)).collect();
         self.expect_equal("a row is missing, doubled or wrong", &journaled, &listed);

@@ -7,34 +7,45 @@ use std::time::Instant;
 
 use anyhow::Result;
 
-use super::{level_flags, of_the_code, print_failures, print_harms, repeats, run_all, sums};
+use super::{level_flags, of_the_code, print_failures, print_harms, regressions, repeats, run_all, sums};
 use crate::profile;
 use crate::run::succeeds;
 
 pub(crate) const PROGRAM: &str = "books-checker";
 
-/// Number of seeds in a test run and in a whole one.
-pub(crate) const SEEDS: u64 = 20;
+/// File with seeds that once failed, one a line, with the bug that each found. They always run first.
+const REGRESSIONS: &str = "crates/testing/books-checker/seeds.txt";
+
+/// Number of fresh seeds in a test run and in a whole one.
+pub(crate) const SEEDS: u64 = 16;
 pub(crate) const SEEDS_WHOLE: u64 = 1_000;
 
 pub(crate) fn build() -> Result<PathBuf> {
     profile::binary(PROGRAM)
 }
 
-/// Runs `count` seeds, and the first one again. Returns whether the books were right in all. Without `first`
-/// the seeds follow the committed code.
+/// Runs the seeds that once failed, `count` fresh ones, and the first of those again. Returns whether the
+/// books were right in all. Without `first` the seeds follow the committed code.
 pub(crate) fn many(program: &Path, count: u64, first: Option<u64>, level: Option<u32>) -> Result<bool> {
     let first = first.map_or_else(of_the_code, Ok)?;
     let flags = level_flags(level);
     let started = Instant::now();
-    let runs = run_all(program, &flags, &Vec::from_iter(first..first + count))?;
+    let mut seeds = if level.is_none() { regressions(REGRESSIONS)? } else { Vec::new() };
+    seeds.retain(|seed| !(first..first + count).contains(seed));
+    let earlier = seeds.len();
+    seeds.extend(first..first + count);
+
+    let runs = run_all(program, &flags, &seeds)?;
     let is_deterministic = repeats(program, &flags, first, &runs)?;
 
     let failed = print_failures(&runs, &[&["--books".to_owned()], &flags[..]].concat());
     println!("{}", serde_json::json!(sums(&runs, "counts")));
     print_harms(&runs);
 
-    println!("{count} seeds of the books from {first} in {} s: {failed} failed", started.elapsed().as_secs());
+    let seconds = started.elapsed().as_secs();
+    println!(
+        "{count} seeds of the books from {first} and {earlier} earlier failures in {seconds} s: {failed} failed"
+    );
     Ok(failed == 0 && is_deterministic)
 }
 
