@@ -62,6 +62,9 @@ const READERS: u32 = 2;
 /// Factor by which readers call more often than other clients, so that reads overlap.
 const READERS_ARE_FASTER: u32 = 4;
 
+/// Maximum pause of a reader after a slow read.
+const READER_PAUSE_MAX: Duration = Duration::from_millis(300);
+
 /// Mean number of reads before a reader moves to the next node.
 const READS_AT_A_NODE: u32 = 20;
 
@@ -334,10 +337,13 @@ impl Client {
                     let reads_only = self.id > self.shared.plan.clients;
                     let (key, call) =
                         if reads_only { self.next_read(&protocol) } else { protocol.next(&mut self) };
+                    let invoked_ns = now_ns();
                     self.perform(&mut protocol, key, call).await;
 
-                    let speedup = if reads_only { READERS_ARE_FASTER } else { 1 };
-                    let mean_pause_us = (self.shared.plan.pause / speedup).as_micros() as u64;
+                    let waited = Duration::from_nanos(now_ns() - invoked_ns);
+                    let mean_pause =
+                        if reads_only { self.pause_of_reader(waited) } else { self.shared.plan.pause };
+                    let mean_pause_us = mean_pause.as_micros() as u64;
                     let pause = Duration::from_micros(self.random.random_range(0..=2 * mean_pause_us));
                     self.shared.pace.pause(pause).await;
                 }
@@ -350,6 +356,14 @@ impl Client {
                 }
             }
         }
+    }
+
+    /// Returns the mean pause of a reader that has `waited` for its last read. At a slow node the readers get
+    /// their answers together. Without longer pauses they would stay in step, and no read would arrive late
+    /// in the round of another.
+    fn pause_of_reader(&self, waited: Duration) -> Duration {
+        let usual = self.shared.plan.pause / READERS_ARE_FASTER;
+        usual.max(waited.min(READER_PAUSE_MAX) / 2)
     }
 
     /// Returns the next call of a client that only reads.
