@@ -155,6 +155,7 @@ scripts! { Script, "tests/desk_log",
     futures_stop
     futures_stop_awaits_successor
     futures_stop_ends_with_position
+    futures_stop_outlasts_replacement
     futures_stop_without_reduce_only
     futures_stops_stay
     futures_trailing_activation

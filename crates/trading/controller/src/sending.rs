@@ -306,9 +306,13 @@ impl Controller {
         self.record_health(handle, Call::Order, replaced.signal);
         drop(probe);
 
-        // The cancel of a conditional replacement is never sent alone. Its outcome comes first, because the
-        // log takes the cancel back when the new order fails.
-        if new.is_conditional() {
+        // The cancel of a conditional replacement is never sent alone.
+        let is_cancel_open =
+            !new.is_conditional() && needs_separate_cancel(&replaced.cancel, replaced.signal);
+
+        // The log can take the cancel back when the new order fails, so its outcome comes first then.
+        let can_be_taken_back = new.is_conditional() || !matches!(replaced.order, Outcome::Accepted(_));
+        if can_be_taken_back && !is_cancel_open {
             if !matches!(replaced.cancel, Outcome::NotSent(_)) {
                 self.record_cancel(handle, &old, attempt, replaced.cancel).await;
             }
@@ -323,8 +327,11 @@ impl Controller {
 
         // A cancel that failed together with the new order is sent again by itself, unless a position depends
         // on the old stop: whatever has held back the new stop must hold back that cancel too.
-        let is_last_stop = protection::awaits_successor(self.0.replica.local().desk(), &old);
-        if needs_separate_cancel(&replaced.cancel, replaced.signal) && !is_last_stop {
+        let must_go = |old: &Order| {
+            let state = self.0.replica.local();
+            state.desk().has_firm_cancel(old) && !protection::awaits_successor(state.desk(), old)
+        };
+        if is_cancel_open && self.order(old_id).is_some_and(|old| must_go(&old)) {
             return self.cancel(term, old_id, attempt, guards.cancel).await;
         }
         self.record_cancel(handle, &old, attempt, replaced.cancel).await;

@@ -67,7 +67,11 @@ fn follow_order(desk: &mut DeskMut<'_>, order: &Order) {
         desk.trading.reserves.release(&position.owner(), order.id);
     }
 
-    keep_replaced_order(desk, order);
+    let has_failed = order.end_at_venue().is_some() && !order.venue.is_alive();
+    if has_failed {
+        keep_replaced_order(desk, order);
+        keep_replaced_stop(desk, order);
+    }
     bots::follow_unsaved(desk, order);
     follow_position(desk, &position);
 }
@@ -99,10 +103,6 @@ fn keep_replaced_order(desk: &mut DeskMut<'_>, replacement: &Order) {
     let Some(old) = replacement.chain.as_ref().and_then(|chain| desk.orders.get(chain.replaces?)) else {
         return;
     };
-    let has_failed = replacement.end_at_venue().is_some() && !replacement.venue.is_alive();
-    if !has_failed {
-        return;
-    }
 
     // The cancel of a leg is that of its list.
     for id in std::iter::once(old.id).chain(old.other_leg()) {
@@ -116,6 +116,22 @@ fn keep_replaced_order(desk: &mut DeskMut<'_>, replacement: &Order) {
         leg.cancels.retain(|cancel| *cancel != replacement.id.0);
         leg.changed(desk.clock.serial, desk.clock.now);
         put_order(desk, leg);
+    }
+}
+
+/// Takes back the cancel of a stop whose replacement was never placed, if its position depends on it. Its bot
+/// has asked to move the stop, so a cancel that succeeded later would leave the position bare.
+fn keep_replaced_stop(desk: &mut DeskMut<'_>, replacement: &Order) {
+    if desk.clock.level < level::STOPS_OUTLAST_REPLACEMENTS {
+        return;
+    }
+
+    let mut replaced = desk.orders.open_in(replacement.account(), replacement.symbol());
+    replaced.retain(|order| {
+        order.cancels.contains(&replacement.id.0) && protection::awaits_successor(desk.view(), order)
+    });
+    for id in Vec::from_iter(replaced.iter().map(|order| order.id)) {
+        take_back_cancels(desk, id);
     }
 }
 

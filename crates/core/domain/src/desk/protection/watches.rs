@@ -6,11 +6,11 @@
 use std::collections::BTreeSet;
 
 use super::{Counted, Cover, PositionStops, incidents, lost_stops, position_stops};
-use crate::Key;
 use crate::desk::{DeskMut, DeskView};
 use crate::orders::{Intent, Order, OrderId, Status};
 use crate::trading::protection::{EndedStop, StopEnd, Watch};
 use crate::trading::{Holder, PositionKey, Total};
+use crate::{Key, level};
 
 // The end of a stop.
 
@@ -74,13 +74,25 @@ fn note_ended_stop(desk: &mut DeskMut<'_>, stop: &Order, end: StopEnd) {
     let covered = cover.quantity.plus(lost);
     let uncovered = cover.uncovered.minus(lost);
     let ended = EndedStop { order: stop.id, end, covered, uncovered };
+    let is_news = end == StopEnd::ByBot && has_outlasted_acknowledgement(desk.view(), &key, stop);
     change_watch(desk, &key, |watch| match watch.ended_stop.filter(|stop| stop.end != StopEnd::Moved) {
         // The first loss stays the cause, and the cover from before it the goal.
         Some(earlier) if earlier.end != StopEnd::ByBot => {}
+        Some(earlier) if is_news => {
+            watch.ended_stop = Some(EndedStop { end: StopEnd::NotReplaced, ..earlier })
+        }
         // The same stop again: its cancel is recorded when it is authorised, and then when it is done.
         Some(earlier) if earlier.order == stop.id && end != StopEnd::AtExchange => {}
         _ => watch.ended_stop = Some(ended),
     });
+}
+
+/// Returns whether an operator has acknowledged the loss of a stop while its cancel was pending. The stop
+/// still protected the position then, so its end is a new loss.
+fn has_outlasted_acknowledgement(desk: DeskView<'_>, key: &PositionKey, stop: &Order) -> bool {
+    let acknowledged = desk.trading.protection.watches.get(key).and_then(|watch| watch.acknowledged);
+    desk.clock.level >= level::STOPS_OUTLAST_REPLACEMENTS
+        && stop.cancels.first().is_some_and(|cancel| Some(*cancel) < acknowledged)
 }
 
 /// Records that an order has not taken the place of the stop that its bot has canceled.
