@@ -137,7 +137,7 @@ bugs! {
     // Futures.
     /// A limit on a position nets LONG against SHORT.
     HedgeSidesNetted = "hedge-sides-netted",
-    /// A row of income counts each time that it is reported.
+    /// A row of income counts each time that it is reported, and the verification overlooks that.
     FundingCountedTwice = "funding-counted-twice",
     /// The order that a stop has triggered is booked as an external order beside the stop.
     TriggeredStopBookedTwice = "triggered-stop-booked-twice",

@@ -144,6 +144,11 @@ pub fn compare_payments(journaled: &[Payment], listed: &[Income], period: Period
         let count = counts.entry(content).or_insert(Count { income, booked: 0, listed: 0 });
         count.booked += booked;
         count.listed += listed;
+
+        // The product never has this bug. Without it the verification would repair what it has doubled.
+        if planted::is_active(planted::Bug::FundingCountedTwice) {
+            count.booked = count.booked.min(1);
+        }
     }
 
     let mut differences = Differences { corrections: Vec::new(), unlisted_ms: Vec::new() };
