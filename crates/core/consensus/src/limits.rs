@@ -194,6 +194,10 @@ pub const ARCHIVE_FILES_AFTER_MAX: usize = 16;
 /// makes the next export of an old day read each of its files once more.
 pub const JOURNAL_SPANS_CACHED_MAX: usize = 4096;
 
+/// Number of the newest history files whose journal entries stay in memory once they were read. That is about
+/// 30,000 fills. If a quarter of an hour has more, the verification reads the others once for each symbol.
+pub const JOURNAL_FILES_CACHED_MAX: usize = 16;
+
 /// Orders that are read to find the one for a key: orders that were denied under the key came before it.
 pub const ARCHIVE_KEY_ORDERS_MAX: usize = 16;
 

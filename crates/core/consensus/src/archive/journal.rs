@@ -13,7 +13,10 @@ use domain::trading::journal::spans::{Span, Spans};
 use domain::{AccountId, HistoryEvent, HistoryRecord, Serial, State};
 
 use super::{Archive, ArchiveError, Records};
-use crate::limits::JOURNAL_SPANS_CACHED_MAX;
+use crate::limits::{JOURNAL_FILES_CACHED_MAX, JOURNAL_SPANS_CACHED_MAX};
+
+/// The entries of one command, and the serial of their record.
+pub(super) type JournalRecord = (Serial, Arc<[Entry]>);
 
 /// The extent of the journal at one moment of the state.
 #[derive(Clone, Debug)]
@@ -21,7 +24,7 @@ pub struct JournalExtent {
     spans: Spans,
     /// Number of the file that is not sealed yet, and its entries.
     open_file: u64,
-    tail: Vec<(Serial, Arc<[Entry]>)>,
+    tail: Vec<JournalRecord>,
 }
 
 /// The place of an entry in the history.
@@ -43,11 +46,10 @@ pub trait JournalReader: Send + 'static {
 
 impl JournalExtent {
     pub fn of(state: &State) -> Self {
-        let tail = state.history().tail().iter().filter_map(entries_of);
         Self {
             spans: state.trading().journal.spans.clone(),
             open_file: state.history().sealed_count() + 1,
-            tail: tail.map(|(serial, entries)| (serial, entries.clone())).collect(),
+            tail: state.history().tail().iter().filter_map(entries_of).collect(),
         }
     }
 
@@ -83,7 +85,7 @@ impl Archive {
     ) -> Result<Reader, ArchiveError> {
         let files = extent.sealed_files_for(&reader);
         if files.is_empty() {
-            add_tail(extent, &mut reader);
+            add_records(extent.open_file, &extent.tail, &mut reader);
             return Ok(reader);
         }
 
@@ -95,7 +97,7 @@ impl Archive {
                     archive.add_file_to(file, &mut reader)?;
                 }
             }
-            add_tail(&extent, &mut reader);
+            add_records(extent.open_file, &extent.tail, &mut reader);
             Ok(reader)
         };
 
@@ -163,17 +165,31 @@ impl Archive {
             return Ok(());
         }
 
-        let records = self.records_of(file)?;
-        for (serial, entries) in records.iter().filter_map(entries_of) {
-            entries.iter().for_each(|entry| reader.add(Place { file, serial }, entry));
-        }
-        self.note_span(file, &records);
+        add_records(file, &self.journal_of(file)?, reader);
         Ok(())
     }
 
-    fn note_span(&self, file: u64, records: &[HistoryRecord]) {
-        let entries = records.iter().filter_map(entries_of).flat_map(|(_, entries)| entries.iter());
-        let times = entries.map(Entry::at_ms);
+    /// Returns the entries of a file. Those of the newest files stay in memory, because the verification
+    /// reads them once for each symbol.
+    fn journal_of(&self, file: u64) -> Result<Arc<[JournalRecord]>, store::Error> {
+        let cached = self.newest_journals.lock().get(&file).cloned();
+        if let Some(records) = cached {
+            return Ok(records);
+        }
+
+        let records: Arc<[JournalRecord]> = self.records_of(file)?.iter().filter_map(entries_of).collect();
+        self.note_span(file, &records);
+
+        let mut newest = self.newest_journals.lock();
+        newest.insert(file, records.clone());
+        if newest.len() > JOURNAL_FILES_CACHED_MAX {
+            newest.pop_first();
+        }
+        Ok(records)
+    }
+
+    fn note_span(&self, file: u64, records: &[JournalRecord]) {
+        let times = records.iter().flat_map(|(_, entries)| entries.iter()).map(Entry::at_ms);
         let span = times.clone().min().zip(times.max());
 
         let mut spans = self.journal_spans.lock();
@@ -203,15 +219,15 @@ impl<IsWanted: Fn(&Entry) -> bool + Send + 'static> JournalReader for Collector<
     }
 }
 
-fn add_tail(extent: &JournalExtent, reader: &mut impl JournalReader) {
-    for (serial, entries) in &extent.tail {
-        entries.iter().for_each(|entry| reader.add(Place { file: extent.open_file, serial: *serial }, entry));
+fn add_records(file: u64, records: &[JournalRecord], reader: &mut impl JournalReader) {
+    for (serial, entries) in records {
+        entries.iter().for_each(|entry| reader.add(Place { file, serial: *serial }, entry));
     }
 }
 
-fn entries_of(record: &HistoryRecord) -> Option<(Serial, &Arc<[Entry]>)> {
+fn entries_of(record: &HistoryRecord) -> Option<JournalRecord> {
     match &record.event {
-        HistoryEvent::Journal(entries) => Some((record.serial, entries)),
+        HistoryEvent::Journal(entries) => Some((record.serial, entries.clone())),
         HistoryEvent::Audit(_) | HistoryEvent::Order(_) => None,
     }
 }

@@ -110,6 +110,8 @@ pub struct Archive {
     /// The span of the journal in each file that was read lately. The state has one span for all files of an
     /// older day.
     journal_spans: Mutex<BTreeMap<u64, Option<Span>>>,
+    /// The entries of the newest files among those that were read.
+    newest_journals: Mutex<BTreeMap<u64, Arc<[journal::JournalRecord]>>>,
     /// Signals that there may be a file to index.
     wake_indexer: Notify,
     /// Signals that a file is damaged and must be fetched again.
@@ -150,6 +152,7 @@ impl Archive {
             index,
             progress: Mutex::default(),
             journal_spans: Mutex::default(),
+            newest_journals: Mutex::default(),
             wake_indexer: Notify::new(),
             damage,
         })
