@@ -20,4 +20,5 @@ mod desk;
 mod exchange;
 mod judge;
 pub mod plan;
+mod urgent_passes;
 pub mod volume;

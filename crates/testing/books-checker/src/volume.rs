@@ -20,6 +20,7 @@ use crate::day::trades::{Order, acquire, submit};
 use crate::desk::{self, ACCOUNT, TREND};
 use crate::exchange::Exchange;
 use crate::plan::Market;
+use crate::urgent_passes::UrgentPasses;
 
 const SYMBOLS: usize = 200;
 const LATER_DAYS: u32 = 10;
@@ -131,7 +132,8 @@ impl Desk {
         }
 
         let begun = Instant::now();
-        let (mut reads, mut reads_max, mut delay_max_ms) = (0, 0, 0);
+        let urgent_passes = UrgentPasses::count();
+        let (mut reads, mut routine_max, mut urgent, mut delay_max_ms) = (0, 0, 0, 0);
         for minute in 1..=MINUTES_OF_A_DAY {
             // The last minute is left free, so that all fills are in this day.
             let due = fills * u64::from(minute) / u64::from(MINUTES_OF_A_DAY - 1);
@@ -141,9 +143,12 @@ impl Desk {
             let faults = self.exchange.get("/faults").await;
             let before =
                 std::mem::replace(&mut reads, faults["faults"][1]["seen"].as_u64().expect("a count"));
+            let urgent_now = urgent_passes.take();
+            urgent += urgent_now;
+
             // In the first minutes the fast path has no ids yet.
             if minute > 10 {
-                reads_max = reads_max.max(reads - before);
+                routine_max = routine_max.max((reads - before).saturating_sub(urgent_now));
             }
 
             let verified_ms = self.cluster.report().await.verified_ms.expect("the verification has begun");
@@ -151,12 +156,11 @@ impl Desk {
         }
         self.exchange.end_faults().await;
 
-        let weight_max = reads_max * TRADES_WEIGHT;
+        let weight_max = routine_max * TRADES_WEIGHT;
         let mean = reads * TRADES_WEIGHT / u64::from(MINUTES_OF_A_DAY);
         println!("a day of {fills} fills in {SYMBOLS} symbols");
-        println!(
-            "weight of the verification in a minute: {mean} on average, at most {weight_max} of {WEIGHT_PER_MINUTE}"
-        );
+        println!("weight of the verification in a minute: {mean} of {WEIGHT_PER_MINUTE} on average");
+        println!("weight of its routine passes: at most {weight_max}; urgent passes: {urgent}");
         println!("age of the oldest row that is not verified: at most {} s", delay_max_ms / 1_000);
     }
 

@@ -56,6 +56,9 @@ impl Reconciler<'_> {
             self.begin_lists().await;
 
             while let Some(pass) = self.next_pass() {
+                let Pass { list, is_urgent, .. } = &pass;
+                tracing::debug!(account = %self.handle.account, %list, is_urgent, "verifying a list");
+
                 let result = self.verify(&pass).await;
                 self.end_pass(&pass, result);
             }
