@@ -383,6 +383,7 @@ fn filled(number: usize, order: OrderId) -> Report {
         venue_ms: Some(0),
         venue_order_id: Some(key.venue_order_id.clone()),
         client_id: None,
+        created_ms: None,
         terms: None,
         fact: Fact::Trades(vec![(key, fill)]),
     }

@@ -376,6 +376,7 @@ impl Desk {
             venue_ms: None,
             venue_order_id: Some(name("v1")),
             client_id: None,
+            created_ms: None,
             terms: Some(terms),
             fact: Fact::Status { status: VenueStatus::Open, cumulative: Decimal::ZERO },
         };

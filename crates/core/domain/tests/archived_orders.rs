@@ -265,6 +265,7 @@ pub(crate) fn filled_purchase(order: OrderName, id: &str, venue_ms: Option<i64>)
         venue_ms,
         venue_order_id: Some(name(id)),
         client_id: None,
+        created_ms: None,
         terms: Some(terms),
         fact: Fact::Trades(vec![(key, fill)]),
     }

@@ -55,7 +55,6 @@ pub(crate) fn action(
             let (keep_stops, flatten) = (option == Some("keep_stops"), option == Some("flatten"));
             TradingAction::KillAndCancel { subject, keep_stops, flatten, audit }
         }
-        "journal" => desk_journal::action(args, audit)?,
         "acknowledge" => TradingAction::AcknowledgeLostStop { position: PositionKey::of(&intent()), audit },
         "day" => TradingAction::SetDay { day: Day(next(args)?.parse()?), audit },
         "stage" => {

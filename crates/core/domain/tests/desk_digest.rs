@@ -316,6 +316,7 @@ fn report(fact: Fact) -> Report {
         venue_ms: None,
         venue_order_id: Some(name("v1")),
         client_id: None,
+        created_ms: None,
         terms: None,
         fact,
     }

@@ -2,21 +2,21 @@
 //!
 //! | command | meaning |
 //! |---|---|
-//! | `journal assign by_hand\|restored` | gives those trades in BTCUSDT to `mm` |
+//! | `journal assign by_hand\|restored [ORDER…] [to=S]` | gives those trades in BTCUSDT, or those of these orders, to a strategy, by default `mm` |
 //! | `journal verified MS [wallet]` | records that BTCUSDT, or the wallet, is verified up to this time |
 //! | `journal compared MS [ASSET]` | records a comparison of the totals, in which this asset differs |
 //! | `show journal` | prints its rows |
 //! | `show statement`, `show first_revision` | prints the statement of the time from 1000 to 5000 ms |
 
 use domain::desk::journal::present_sums;
-use domain::orders::PositionSide;
+use domain::orders::{OrderId, PositionSide};
 use domain::trading::Unassigned;
 use domain::trading::command::TradingAction;
-use domain::trading::journal::command::Assignment;
+use domain::trading::journal::command::{Assignment, Selection};
 use domain::trading::journal::progress::Compared;
 use domain::trading::journal::revisions::Revisions;
 use domain::trading::journal::statement::{Base, Statement};
-use domain::trading::journal::{Entry, JournalAction, List, Verified};
+use domain::trading::journal::{Entry, JournalAction, List, Movement, Verified};
 use domain::{Audit, HistoryEvent, Serial, State};
 use goldenscript::ArgumentConsumer;
 
@@ -24,7 +24,11 @@ use crate::desk::name;
 use crate::desk_log::next;
 use crate::words::Result;
 
-pub(crate) fn action(args: &mut ArgumentConsumer<'_>, audit: Box<Audit>) -> Result<TradingAction> {
+pub(crate) fn action(
+    state: &State,
+    args: &mut ArgumentConsumer<'_>,
+    audit: Box<Audit>,
+) -> Result<TradingAction> {
     let action = match next(args)? {
         "assign" => {
             let from = if next(args)? == "restored" { Unassigned::Restored } else { Unassigned::ByHand };
@@ -32,7 +36,8 @@ pub(crate) fn action(args: &mut ArgumentConsumer<'_>, audit: Box<Audit>) -> Resu
                 symbol: name("BTCUSDT"),
                 position_side: PositionSide::Both,
                 from,
-                to: name("mm"),
+                to: name(args.take_key("to").unwrap_or("mm")),
+                selection: selection(state, args)?,
             };
             JournalAction::Assign { assignment, audit }
         }
@@ -61,6 +66,21 @@ pub(crate) fn action(args: &mut ArgumentConsumer<'_>, audit: Box<Audit>) -> Resu
         other => return Err(format!("unknown argument: {other}").into()),
     };
     Ok(TradingAction::Journal { account: name("main"), action })
+}
+
+/// Selects the entries of the orders that the remaining arguments name.
+fn selection(state: &State, args: &mut ArgumentConsumer<'_>) -> Result<Option<Selection>> {
+    let mut orders = Vec::new();
+    while let Ok(order) = next(args) {
+        orders.push(Some(OrderId(Serial(order.parse()?))));
+    }
+
+    let trades = entries(state).filter_map(|(_, entry)| match &entry.movement {
+        Movement::Trade(booked) if orders.contains(&booked.trade.order) => Some(booked.trade.clone()),
+        _ => None,
+    });
+    let trades = Vec::from_iter(trades);
+    Ok((!trades.is_empty()).then_some(Selection { read_at: state.serial(), trades }))
 }
 
 pub(crate) fn rows(state: &State) -> Vec<String> {

@@ -16,7 +16,7 @@
 //! | `buy Q SYMBOL [at P] [FIELD=V…]`, `sell …`, `replace KEY buy …` | submits an order, as in `tests/trading.rs`; the token is that of the lease unless `token=N`; also `hold=TIME`, `wall=MS`, `mode=direct` |
 //! | `oco sell Q SYMBOL … target=P [target_type=T] [target_stop=P] [target_key=K]` | submits an OCO list: the stop leg as an order, and a target whose key is that of the stop with `.t` |
 //! | `cancel KEY [lease=L] [token=N] [mode=M]`, `cancel KEY by=NAME` | requests a cancel under a lease, as an operator, or with `by=cluster` as the leader |
-//! | `venue KEY FACT…`, `bot KEY FACT…` | reports a fact, as in `tests/orders.rs`; `as=client` names the order by its client order id. Without KEY, `as=venue` names it by the venue order id `id=V`, and `client=TEXT` by a client order id of any cluster; `account=A`, `symbol=S` report it for another account or symbol |
+//! | `venue KEY FACT…`, `bot KEY FACT…` | reports a fact, as in `tests/orders.rs`; `as=client` names the order by its client order id. Without KEY, `as=venue` names it by the venue order id `id=V`, and `client=TEXT` by a client order id of any cluster; `account=A`, `symbol=S` report it for another account or symbol; `created=MS` is the time of its creation |
 //! | `resolve KEY` | resolves an order as an operator |
 //! | `adopt ORDER… [strategy=S]`, `show adoption\|late_adoption` | gives orders of `main` to a strategy, by default `mm`; prints what a dry run for `mm` selects, and its warnings; a late one names all futures stops. A report has another program's client order id in `name=` |
 //! | `kill SCOPE [NAME]`, `unkill …`, `mode SCOPE [NAME] MODE`, `breaker VENUE open\|closed`, each with `reason=TEXT` | changes a switch |
@@ -68,7 +68,7 @@ use goldenscript::{ArgumentConsumer, Runner};
 
 use crate::desk::{TestDesk, lease_name, name, token};
 use crate::words::{Result, milliseconds, number, seconds, text, time, words};
-use crate::{desk_accounting, desk_bots, desk_futures, orders, trading};
+use crate::{desk_accounting, desk_bots, desk_futures, desk_journal, orders, trading};
 
 scripts! { Script, "tests/desk_log",
     absent_then_shown
@@ -173,6 +173,8 @@ scripts! { Script, "tests/desk_log",
     held_trailing_stop_is_withdrawn
     holds
     journal_assigns_closed_trades
+    journal_assigns_orders
+    journal_keeps_cost_of_contracts
     journal_opens_at_upgrade
     journal_rows
     journal_suspense
@@ -224,6 +226,7 @@ scripts! { Script, "tests/desk_log",
     restored_gain_stays_in_its_day
     restored_loss_counts_for_candidates
     restored_loss_outlasts_holdings
+    restored_sale_hides_no_low
     restored_position_lacks_stop
     restored_purchase_can_be_sold
     restored_stop_comes_first
@@ -689,6 +692,7 @@ impl Script {
         };
 
         let client_id = args.take_key("name").map(name);
+        let created_ms = args.take_key("created").map(str::parse).transpose()?;
         let terms = args.take_key("terms").map(orders::terms).transpose()?;
         let account = name(args.take_key("account").unwrap_or("main"));
         let symbol = name(args.take_key("symbol").unwrap_or("BTCUSDT"));
@@ -696,7 +700,18 @@ impl Script {
         if let Fact::Trades(trades) = &mut fact {
             trades.iter_mut().for_each(|(_, fill)| fill.venue_ms = venue_ms);
         }
-        Ok(Report { account, symbol, order, by, venue_ms, venue_order_id, client_id, terms, fact })
+        Ok(Report {
+            account,
+            symbol,
+            order,
+            by,
+            venue_ms,
+            venue_order_id,
+            client_id,
+            created_ms,
+            terms,
+            fact,
+        })
     }
 
     /// Parses a command on the trading records. Passes those that it does not know to `desk_accounting.rs`.
@@ -767,6 +782,7 @@ impl Script {
                 TradingAction::SetBlock { account, symbol: args.take_key("symbol").map(name), block, term }
             }
             "roll" => TradingAction::RollDay(Day(next(args)?.parse()?)),
+            "journal" => desk_journal::action(&self.state, args, audit)?,
             other => desk_accounting::action(other, args, audit)?,
         })
     }

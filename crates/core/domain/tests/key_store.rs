@@ -97,6 +97,7 @@ impl KeyStoreFixture {
                 venue_ms: None,
                 venue_order_id: None,
                 client_id: None,
+                created_ms: None,
                 terms: None,
                 fact: Fact::Refused(Rejection::default()),
             }));

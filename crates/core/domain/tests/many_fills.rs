@@ -90,6 +90,7 @@ fn report(fact: Fact) -> Report {
         venue_ms: None,
         venue_order_id: None,
         client_id: None,
+        created_ms: None,
         terms: Some(terms),
         fact,
     }

@@ -180,6 +180,7 @@ impl Choices {
                 .pick(&[None, None, None, None, Some("v1"), Some("v1"), Some("v2")])
                 .map(parsed),
             client_id: None,
+            created_ms: None,
             terms: self.terms(),
         }
     }

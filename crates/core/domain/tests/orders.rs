@@ -194,6 +194,7 @@ impl Script {
             venue_ms,
             venue_order_id,
             client_id: None,
+            created_ms: None,
             terms,
             fact,
         };

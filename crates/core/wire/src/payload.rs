@@ -200,6 +200,10 @@ fn is_trading_of_level_6(action: &TradingAction) -> bool {
     }
 }
 
+fn is_order_of_level_8(action: &OrderAction) -> bool {
+    matches!(action, OrderAction::Report(report) if report.created_ms.is_some())
+}
+
 fn is_trading_of_level_8(action: &TradingAction) -> bool {
     matches!(action, TradingAction::Journal { .. } | TradingAction::AdjustPosition { key: Some(_), .. })
 }
@@ -251,6 +255,7 @@ pub(crate) fn format_of(action: &Action) -> u32 {
         Action::RaiseLevel { level, .. } => level.0.max(4),
 
         Action::Trading(trading) if is_trading_of_level_8(trading) => 8,
+        Action::Order(order) if is_order_of_level_8(order) => 8,
 
         Action::Order(order) if is_order_of_level_7(order) => 7,
         Action::Trading(trading) if is_trading_of_level_7(trading) => 7,

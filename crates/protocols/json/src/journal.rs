@@ -175,6 +175,8 @@ pub struct Assign {
     pub position_side: String,
     #[schema(required, examples("by-hand"))]
     pub from: Option<Source>,
+    /// Only the trades of these orders. Empty: all.
+    pub order_ids: Vec<u64>,
     pub dry_run: bool,
     pub actor: String,
     #[schema(required, examples("closed on the exchange's site"))]
@@ -184,12 +186,32 @@ pub struct Assign {
 
 impl Assign {
     pub fn into_wire(self) -> Result<v1::AssignRequest, InvalidRequest> {
-        let Self { account, strategy, symbol, position_side: side, from, dry_run, actor, reason, request_id } =
-            self;
+        let Self {
+            account,
+            strategy,
+            symbol,
+            position_side: side,
+            from,
+            order_ids,
+            dry_run,
+            actor,
+            reason,
+            request_id,
+        } = self;
         let (reason, request_id) = ChangeReason { actor, reason, request_id }.into_wire()?;
         let from = Source::to_wire(from).into();
         let position_side = position_side(&side)?;
-        Ok(v1::AssignRequest { account, strategy, symbol, position_side, from, dry_run, reason, request_id })
+        Ok(v1::AssignRequest {
+            account,
+            strategy,
+            symbol,
+            position_side,
+            from,
+            order_ids,
+            dry_run,
+            reason,
+            request_id,
+        })
     }
 }
 

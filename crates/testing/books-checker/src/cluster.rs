@@ -77,6 +77,22 @@ impl Cluster {
         api::Orders::new(self.replica().clone(), self.wall_clock())
     }
 
+    /// Returns all rows of the journal.
+    pub(crate) async fn journal(&self) -> Vec<v1::JournalRow> {
+        let mut rows = Vec::new();
+        let mut request = v1::JournalRequest::default();
+        loop {
+            let page = self.accounts().journal(Request::new(request.clone())).await;
+            let page = page.expect("the history is complete").into_inner();
+            rows.extend(page.rows);
+
+            if page.next_page.is_empty() {
+                return rows;
+            }
+            request.page = page.next_page;
+        }
+    }
+
     pub(crate) async fn report(&self) -> v1::AccountReport {
         let answer = self.accounts().report(Request::new(Default::default())).await;
         answer.expect("the cluster has a leader").into_inner().accounts.remove(0)

@@ -327,6 +327,7 @@ impl Cluster {
             venue_ms,
             venue_order_id: has_venue_id.then_some(venue_order_id),
             client_id: None,
+            created_ms: None,
             terms: None,
             fact,
         }
@@ -427,6 +428,7 @@ fn shown_by_hand(request: &Request) -> orders::Report {
         venue_ms: None,
         venue_order_id: Some(id),
         client_id: None,
+        created_ms: None,
         terms: Some(Terms {
             side: side(request.side),
             order_type: None,

@@ -134,6 +134,7 @@ mod tests {
             symbol: "BTCUSDT".parse().unwrap(),
             order: OrderName::Id(OrderId(Serial(1))),
             client_id: None,
+            created_ms: None,
             by: ReportSource::Venue,
             venue_ms: Some(7),
             venue_order_id: Some("28".parse().unwrap()),

@@ -151,6 +151,7 @@ mod tests {
             symbol: "BTCUSDT".parse().unwrap(),
             order: OrderName::Id(OrderId(Serial(1))),
             client_id: None,
+            created_ms: None,
             by: ReportSource::Venue,
             venue_ms: None,
             venue_order_id: None,

@@ -233,6 +233,7 @@ mod tests {
             symbol: "BTCUSDT".parse().expect("a name"),
             order: OrderName::Id(OrderId(Serial(order))),
             client_id: None,
+            created_ms: None,
             by: ReportSource::Venue,
             venue_ms: None,
             venue_order_id: None,

@@ -358,6 +358,7 @@ class AssignRequest(google.protobuf.message.Message):
     DRY_RUN_FIELD_NUMBER: builtins.int
     REASON_FIELD_NUMBER: builtins.int
     REQUEST_ID_FIELD_NUMBER: builtins.int
+    ORDER_IDS_FIELD_NUMBER: builtins.int
     account: builtins.str
     strategy: builtins.str
     symbol: builtins.str
@@ -368,6 +369,10 @@ class AssignRequest(google.protobuf.message.Message):
     """16 bytes, a UUIDv7. Repeated under the same id within 30 s of its first sending, the call is executed once."""
     @property
     def reason(self) -> tenure.v1.cluster_pb2.Reason: ...
+    @property
+    def order_ids(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.int]:
+        """Only the trades of these orders. Empty: all trades of the source."""
+
     def __init__(
         self,
         *,
@@ -378,9 +383,10 @@ class AssignRequest(google.protobuf.message.Message):
         dry_run: builtins.bool = ...,
         reason: tenure.v1.cluster_pb2.Reason | None = ...,
         request_id: builtins.bytes = ...,
+        order_ids: collections.abc.Iterable[builtins.int] | None = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["reason", b"reason"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["account", b"account", "dry_run", b"dry_run", "from", b"from", "position_side", b"position_side", "reason", b"reason", "request_id", b"request_id", "strategy", b"strategy", "symbol", b"symbol"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["account", b"account", "dry_run", b"dry_run", "from", b"from", "order_ids", b"order_ids", "position_side", b"position_side", "reason", b"reason", "request_id", b"request_id", "strategy", b"strategy", "symbol", b"symbol"]) -> None: ...
 
 global___AssignRequest = AssignRequest
 

@@ -146,6 +146,7 @@ async fn report_fill(cluster: &Cluster, at: u64, id: OrderId) {
         venue_ms: Some(1),
         venue_order_id: Some(name("v1")),
         client_id: None,
+        created_ms: None,
         terms: None,
         fact: Fact::Status { status: VenueStatus::Filled, cumulative: name("2") },
     };
@@ -191,6 +192,7 @@ async fn only_idempotent_reports_skip_deduplication() {
             venue_ms: Some(1),
             venue_order_id: None,
             client_id: None,
+            created_ms: None,
             terms: None,
             fact: Fact::Status { status, cumulative: name("2") },
         };

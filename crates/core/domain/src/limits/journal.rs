@@ -38,6 +38,10 @@ pub const REVISIONS_PER_EPOCH: u32 = 1_000;
 /// Number of idempotency keys of position adjustments that are kept. A further one replaces the oldest.
 pub const ADJUSTMENT_KEYS_MAX: usize = 256;
 
-/// Number of accepted findings of balances, of positions, and of orders without their fills, that an account
-/// remembers so that the real rows can replace them. A further one replaces the oldest.
+/// Maximum number of trades that one assignment takes from named orders.
+pub const ASSIGNED_TRADES_MAX: usize = 256;
+
+/// Number of accepted findings of balances and of positions, of orders without their fills, and of dropped
+/// costs, that an account remembers so that the real rows can replace them. A further one replaces the
+/// oldest.
 pub const SUSPENSE_RECORDS_MAX: usize = 256;

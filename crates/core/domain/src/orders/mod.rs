@@ -37,6 +37,7 @@ pub mod filter;
 mod forced_cause;
 pub mod hints;
 pub mod id;
+pub mod identity;
 pub mod intent;
 mod join;
 mod name_index;

@@ -534,6 +534,7 @@ impl Report {
             venue_ms: None,
             venue_order_id: None,
             client_id: None,
+            created_ms: None,
             terms: None,
             fact,
         }

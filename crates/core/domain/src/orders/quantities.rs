@@ -4,7 +4,6 @@
 //! amendment overrides them until the venue reports newer ones.
 
 use crate::Decimal;
-use crate::limits::TRADE_TIME_SKEW_MS_MAX;
 use crate::orders::amendment::Size;
 use crate::orders::evidence::Evidence;
 use crate::orders::intent::{Intent, Side};
@@ -84,12 +83,6 @@ impl Order {
             Side::Buy => filled,
             Side::Sell => filled.negated(),
         })
-    }
-
-    /// Returns whether the venue had filled the order clearly before a time of its clock.
-    pub fn was_filled_before(&self, venue_ms: Option<i64>) -> bool {
-        let filled_ms = self.venue.venue_ms.filter(|_| self.venue.ends.filled);
-        filled_ms.is_some_and(|ms| venue_ms > Some(ms.saturating_add(TRADE_TIME_SKEW_MS_MAX)))
     }
 
     /// Returns the average price of the known fills; `None` without any.

@@ -31,6 +31,9 @@ pub struct Report {
     pub venue_order_id: Option<VenueOrderId>,
     /// Client order id of the order, unless a cluster has made it. The log keeps it from feature level 7.
     pub client_id: Option<ExternalClientId>,
+    /// Time at which the venue has created a Spot order that only the venue's id names. It tells the order
+    /// from an earlier one with that id. The log keeps it from feature level 8.
+    pub created_ms: Option<i64>,
     /// Terms of the order at the venue, if they are known.
     pub terms: Option<Terms>,
     pub fact: Fact,
@@ -189,6 +192,10 @@ impl Report {
             self.client_id = None;
         }
 
+        if level < level::REUSED_IDS {
+            self.created_ms = None;
+        }
+
         if level < level::QUOTE_QUANTITIES
             && let Fact::Trades(trades) = &mut self.fact
         {
@@ -340,6 +347,7 @@ mod tests {
             venue_ms: None,
             venue_order_id: None,
             client_id: None,
+            created_ms: None,
             terms: None,
             fact,
         }

@@ -5,14 +5,16 @@
 //! operator assigns them, or else the restore would open the limit again.
 //!
 //! A restore must not invent a loss either. The backup has a position that its bot may have sold since, and
-//! that seems to lose when the market falls. So it sets no low of the day until its trades are read and
-//! assigned, and the assignment takes the false loss back.
+//! that seems to lose when the market falls. So it sets no low of the day until its trades are read. From
+//! then on a low leaves out the false loss, and the assignment takes that back.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::Asset;
 use crate::trading::command::Adjustment;
 use crate::trading::counters::NotionalKey;
+use crate::trading::exposure::update_or_remove;
+use crate::trading::journal::lot::Lot;
 use crate::trading::records::Trading;
 use crate::trading::scope::{Holder, LimitKey, Owner, PositionKey};
 use crate::trading::total::Total;
@@ -32,9 +34,11 @@ impl Trading {
     /// not in doubt.
     pub(crate) fn keep_lowest(&mut self, keys: impl IntoIterator<Item = NotionalKey>) {
         let in_doubt = limits_in_doubt(self);
+        let false_losses = false_losses(self);
         for key in keys.into_iter().filter(|key| !in_doubt.contains(key)) {
             if let Some(day) = self.profits.today.get_mut(&key) {
-                day.lowest = day.lowest.min(day.now);
+                let false_loss = false_losses.get(&key).copied().unwrap_or_default();
+                day.lowest = day.lowest.min(day.now.plus(false_loss));
             }
         }
     }
@@ -43,16 +47,32 @@ impl Trading {
     /// trades had closed. They have gained the same amount. Must run before the adjustment moves them.
     pub(crate) fn take_back_false_loss(&mut self, adjustment: &Adjustment) {
         let Some((source, target)) = adjustment.restored_to_strategy() else { return };
-        let Some((average, price)) = self.average_price(&source).zip(self.valued_at(&source)) else { return };
-        let Some(instrument) = self.configuration.instrument_of(&source.account, &source.symbol) else {
-            return;
-        };
-
-        let closed = closing_part(adjustment.quantity.into(), self.quantity(&target));
-        let gain = closed.times(price).minus(closed.times(average)).times(instrument.contract_size);
+        let gain = self.false_loss(&source, self.lot(&source), adjustment.quantity.into(), &target);
         if gain > Total::ZERO {
             self.move_day_profit(&source, &target, gain);
         }
+    }
+
+    /// Returns the loss that a strategy's position seems to have made on the part that a `quantity` of
+    /// restored trades had closed. `lot` gives their price.
+    pub(crate) fn false_loss(
+        &self,
+        restored: &PositionKey,
+        lot: Lot,
+        quantity: Total,
+        position: &PositionKey,
+    ) -> Total {
+        let instrument = self.configuration.instrument_of(&restored.account, &restored.symbol);
+        let price = instrument.zip(self.valued_at(restored)).map(|(it, price)| it.unit_price(price));
+        let Some((average, price)) = lot.average().zip(price) else { return Total::ZERO };
+
+        let closed = closing_part(quantity, self.quantity(position));
+        closed.times(price).minus(closed.times(average)).max(Total::ZERO)
+    }
+
+    fn lot(&self, position: &PositionKey) -> Lot {
+        let books = self.journal.books.get(&position.account);
+        books.and_then(|books| books.lots.get(position)).copied().unwrap_or_default()
     }
 
     /// Moves a part of today's profit from unassigned trades to the limits of a strategy. Those of the
@@ -126,23 +146,30 @@ fn restored_losses(trading: &Trading) -> impl Iterator<Item = (NotionalKey, Tota
     losses.into_iter()
 }
 
-/// Returns the limits that count a position which may have been closed since the backup.
+/// Returns the limits that count a position whose trades since the backup are not read yet.
 fn limits_in_doubt(trading: &Trading) -> BTreeSet<NotionalKey> {
-    let mut in_doubt = BTreeSet::new();
-    if trading.switches.is_recovering {
-        let unread = trading.position_keys().filter(|position| {
-            trading.journal.books.contains_key(&position.account)
-                && trading.is_unread_since_recovery(&position.account, &position.symbol)
-        });
-        in_doubt.extend(unread.flat_map(|position| limits_of(trading, position)));
+    if !trading.switches.is_recovering {
+        return BTreeSet::new();
     }
 
+    let unread = trading.position_keys().filter(|position| {
+        trading.journal.books.contains_key(&position.account)
+            && trading.is_unread_since_recovery(&position.account, &position.symbol)
+    });
+    unread.flat_map(|position| limits_of(trading, position)).collect()
+}
+
+/// Returns the part of each limit's loss that is false if restored trades were those of its strategy.
+fn false_losses(trading: &Trading) -> BTreeMap<NotionalKey, Total> {
+    let mut losses: BTreeMap<NotionalKey, Total> = BTreeMap::new();
     for (restored, candidate) in restored_with_candidates(trading) {
-        if !closing_part(trading.quantity(restored), trading.quantity(&candidate)).is_zero() {
-            in_doubt.extend(limits_of_strategy(trading, &candidate));
+        let lot = trading.lot(restored);
+        let loss = trading.false_loss(restored, lot, lot.quantity, &candidate);
+        for key in limits_of_strategy(trading, &candidate) {
+            update_or_remove(&mut losses, key, |sum| sum.plus(loss));
         }
     }
-    in_doubt
+    losses
 }
 
 /// Returns each position of restored trades, together with that of each of its candidates.

@@ -138,6 +138,12 @@ impl ExecutionChange {
         self.signed(self.execution.bought())
     }
 
+    /// Returns the change of the position after a fee in its base asset.
+    pub fn bought_after_fee(&self, instrument: &Instrument) -> Total {
+        let base_fee = self.fee().filter(|(asset, _)| Some(*asset) == instrument.held_asset());
+        self.bought().minus(base_fee.map_or(Total::ZERO, |(_, fee)| fee))
+    }
+
     /// Returns quantity × price, as it is paid before fees; below zero it is received.
     pub fn cost(&self) -> Total {
         self.paid(Total::from(self.execution.quantity).times(self.execution.price))

@@ -29,7 +29,18 @@ stored_enum! {
 impl From<&Report> for log::Report {
     fn from(report: &Report) -> Self {
         use log::report::Order;
-        let Report { account, symbol, order, by, venue_ms, venue_order_id, client_id, terms, fact } = report;
+        let Report {
+            account,
+            symbol,
+            order,
+            by,
+            venue_ms,
+            venue_order_id,
+            client_id,
+            created_ms,
+            terms,
+            fact,
+        } = report;
         let order = match order {
             OrderName::Id(order) => Order::Id(order.0.0),
             OrderName::Client(client) => Order::ClientOrderId(client.to_lean_string()),
@@ -43,6 +54,7 @@ impl From<&Report> for log::Report {
             venue_ms: *venue_ms,
             venue_order_id: venue_order_id.as_ref().map(ToLeanString::to_lean_string),
             external_client_id: client_id.as_ref().map(ToLeanString::to_lean_string),
+            created_ms: *created_ms,
             terms: terms.as_ref().map(Into::into),
             fact: Some(fact.into()),
         }
@@ -62,6 +74,7 @@ impl TryFrom<log::Report> for Report {
             venue_ms,
             venue_order_id,
             external_client_id,
+            created_ms,
             terms,
             fact,
         } = report;
@@ -80,6 +93,7 @@ impl TryFrom<log::Report> for Report {
             venue_ms,
             venue_order_id: parse_stored_option("Report.venue_order_id", venue_order_id)?,
             client_id: parse_stored_option("Report.external_client_id", external_client_id)?,
+            created_ms,
             terms: terms.map(TryInto::try_into).transpose()?,
             fact: required_field("Report.fact", fact)?.try_into()?,
         })

@@ -8,7 +8,7 @@ use domain::trading::configuration::Day;
 use domain::trading::execution::{Execution, ExecutionChange};
 use domain::trading::journal::acceptances::{Acceptances, Accepted};
 use domain::trading::journal::books::{KeyedAdjustment, Restore};
-use domain::trading::journal::command::Assignment;
+use domain::trading::journal::command::{Assignment, Selection};
 use domain::trading::journal::entry::{
     BalanceChange, BookedPayment, BookedTrade, Closing, PositionChange, Sums,
 };
@@ -41,15 +41,17 @@ pub(crate) fn message(account: &AccountId, action: &JournalAction) -> log::Journ
         JournalAction::Run { from_ms, audit } => {
             Action::Run(command::Run { from_ms: *from_ms, audit: Some((&**audit).into()) })
         }
-        JournalAction::Assign { assignment: Assignment { symbol, position_side, from, to }, audit } => {
-            Action::Assign(command::Assign {
-                symbol: symbol.store(),
-                position_side: position_side.store(),
-                is_restored: *from == Unassigned::Restored,
-                strategy: to.store(),
-                audit: Some((&**audit).into()),
-            })
-        }
+        JournalAction::Assign {
+            assignment: Assignment { symbol, position_side, from, to, selection },
+            audit,
+        } => Action::Assign(command::Assign {
+            symbol: symbol.store(),
+            position_side: position_side.store(),
+            is_restored: *from == Unassigned::Restored,
+            strategy: to.store(),
+            selection: selection.store(),
+            audit: Some((&**audit).into()),
+        }),
     };
     log::JournalCommand { account: account.store(), action: Some(action) }
 }
@@ -68,12 +70,20 @@ pub(crate) fn action_of(
         Action::Run(command::Run { from_ms, audit }) => {
             JournalAction::Run { from_ms, audit: audit_of("Run.audit", audit)? }
         }
-        Action::Assign(command::Assign { symbol, position_side, is_restored, strategy, audit }) => {
+        Action::Assign(command::Assign {
+            symbol,
+            position_side,
+            is_restored,
+            strategy,
+            selection,
+            audit,
+        }) => {
             let assignment = Assignment {
                 symbol: Stored::load("Assign.symbol", symbol)?,
                 position_side: Stored::load("Assign.position_side", position_side)?,
                 from: if is_restored { Unassigned::Restored } else { Unassigned::ByHand },
                 to: Stored::load("Assign.strategy", strategy)?,
+                selection: Stored::load("Assign.selection", selection)?,
             };
             JournalAction::Assign { assignment, audit: audit_of("Assign.audit", audit)? }
         }
@@ -163,6 +173,7 @@ stored_enum! { Kind as RowKind { Opening, Trade, Fee, Funding, Transfer, Suspens
 
 stored! {
     Verified as command::Verified { list, from_ms, to_ms, read_at, trades, payments, event_only, doubt, run }
+    Selection as command::Selection { read_at, trades }
     Compared as log::Compared { venue_ms, wall_ms, valid_ms, pending_assets, pending_symbols }
     Doubt as log::Doubt { id, from_ms, to_ms, has_unlisted, has_unreadable, has_lost }
 
@@ -191,7 +202,7 @@ stored_map! {
     AccountId => Books as row::Books {
         account => {
             opened_ms, lots, suspense, accepted_balances, accepted_positions, unassigned, lists, final_ms, delays,
-            compared, run, event_only, restores, stand_ins
+            compared, run, event_only, restores, stand_ins, dropped_costs
         }
     }
     OrderKey => KeyedAdjustment as row::Adjustment { key => { serial, payload } }

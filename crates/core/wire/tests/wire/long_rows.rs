@@ -237,6 +237,7 @@ fn largest_commands_fit_their_counted_size() {
         venue_ms: Some(i64::MIN),
         venue_order_id: Some(desk::name(&"v".repeat(64))),
         client_id: None,
+        created_ms: None,
         terms: Some(Terms {
             side: Side::Sell,
             order_type: Some(OrderType::TakeProfitLimit),

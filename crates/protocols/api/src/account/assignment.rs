@@ -1,8 +1,11 @@
 //! `journal assign`: parses the request, and finds the trades that it would move.
 
+use std::collections::BTreeSet;
+
+use domain::orders::OrderId;
 use domain::trading::journal::command::Assignment;
 use domain::trading::{Holder, Market, PositionKey, Total, Trading, Unassigned};
-use domain::{AccountId, State, StrategyId};
+use domain::{AccountId, Serial, State, StrategyId};
 use tonic::Status;
 use wire::v1;
 
@@ -30,7 +33,12 @@ pub(super) fn parse(request: &v1::AssignRequest) -> Result<(AccountId, Assignmen
 
     let (((account, to), symbol), from) =
         account.zip(to).zip(symbol).zip(from).expect("the request has no errors");
-    Ok((account, Assignment { symbol, position_side, from, to }))
+    Ok((account, Assignment { symbol, position_side, from, to, selection: None }))
+}
+
+/// Returns the orders whose trades a request gives; none if it gives all.
+pub(super) fn orders_of(request: &v1::AssignRequest) -> BTreeSet<OrderId> {
+    request.order_ids.iter().map(|id| OrderId(Serial(*id))).collect()
 }
 
 /// Returns the trades that an assignment would move, or the reason against it.
@@ -38,9 +46,10 @@ pub(super) fn preview(
     state: &State,
     account: &AccountId,
     assignment: &Assignment,
+    orders: &BTreeSet<OrderId>,
 ) -> Result<v1::AssignResponse, Status> {
     let books = books_of(state, account)?;
-    let Assignment { symbol, position_side, to, .. } = assignment;
+    let Assignment { symbol, position_side, to, selection, .. } = assignment;
     let trading = state.trading();
     let instrument =
         trading.configuration.instrument_of(account, symbol).ok_or_else(|| unknown("symbol", symbol))?;
@@ -56,35 +65,49 @@ pub(super) fn preview(
     if !books.unassigned.contains_key(&source) {
         return Err(nothing_to_assign(assignment));
     }
-    if is_sale_of_holdings(trading, &source, [to]) {
+
+    let selected = selection.iter().flat_map(|selection| &selection.trades);
+    let found = BTreeSet::from_iter(selected.filter_map(|trade| trade.order));
+    if let Some(order) = orders.difference(&found).next() {
+        return Err(without_trades(assignment, *order));
+    }
+
+    let sums = trading.profits.sums.get(&source);
+    let (quantity, profit) = match selection {
+        Some(selection) => {
+            (selection.lot(instrument).quantity, sums.map(|sums| selection.profit(instrument, sums.price)))
+        }
+        None => {
+            let before_fees = trading.counters.position(&source);
+            (trading.quantity(&source), sums.map(|sums| sums.profit(before_fees, instrument)))
+        }
+    };
+
+    if is_sale_of_holdings(trading, &source, quantity, [to]) {
         return Err(Reason::Refused.status(format!(
             "these trades have sold more than strategy {to} has, which would leave it short; if they have sold \
-             holdings, run tenure position adjust {} --from by-hand --by {} --reason WHY",
+             holdings, run tenure position adjust {} --from by-hand --by {quantity} --reason WHY",
             position::options(&source),
-            trading.quantity(&source)
         )));
     }
 
-    let profit = trading
-        .profits
-        .sums
-        .get(&source)
-        .map(|sums| sums.profit(trading.counters.position(&source), instrument));
     Ok(v1::AssignResponse {
         header: None,
-        quantity: trading.quantity(&source).to_string(),
+        quantity: quantity.to_string(),
         profit: profit.unwrap_or_default().to_string(),
         quote: instrument.quote.to_string(),
     })
 }
 
-/// Returns whether a position is one of Spot sales by hand that none of these strategies has the coins for.
+/// Returns whether a `quantity` of a position is a Spot sale by hand that none of these strategies has the
+/// coins for.
 pub(super) fn is_sale_of_holdings<'a>(
     trading: &Trading,
     source: &PositionKey,
+    quantity: Total,
     strategies: impl IntoIterator<Item = &'a StrategyId>,
 ) -> bool {
-    let sold = trading.quantity(source).negated();
+    let sold = quantity.negated();
     let has_coins = |id: &StrategyId| trading.quantity(&source.held_by(Holder::Strategy(id.clone()))) >= sold;
     source.holder == Holder::ByHand
         && trading.configuration.market_of(&source.account) == Market::Spot
@@ -92,7 +115,7 @@ pub(super) fn is_sale_of_holdings<'a>(
         && !strategies.into_iter().any(has_coins)
 }
 
-pub(super) fn nothing_to_assign(assignment: &Assignment) -> Status {
+fn nothing_to_assign(assignment: &Assignment) -> Status {
     let name = position::name(&assignment.symbol, assignment.position_side);
     Reason::Refused.status(format!(
         "the journal has no {} in {name} to assign; see tenure reconcile report",
@@ -100,9 +123,19 @@ pub(super) fn nothing_to_assign(assignment: &Assignment) -> Status {
     ))
 }
 
+fn without_trades(assignment: &Assignment, order: OrderId) -> Status {
+    let name = position::name(&assignment.symbol, assignment.position_side);
+    Reason::Refused.status(format!(
+        "order {order} has none of the {} in {name} that are still unassigned; see tenure journal export",
+        origin(assignment)
+    ))
+}
+
 pub(super) fn audit_subject(account: &AccountId, assignment: &Assignment) -> String {
     let name = position::name(&assignment.symbol, assignment.position_side);
-    format!("{} in {name} of account {account} to strategy {}", origin(assignment), assignment.to)
+    let count = assignment.selection.as_ref().map(|selection| format!("{} of the ", selection.trades.len()));
+    let (count, origin) = (count.unwrap_or_default(), origin(assignment));
+    format!("{count}{origin} in {name} of account {account} to strategy {}", assignment.to)
 }
 
 fn origin(assignment: &Assignment) -> &'static str {
@@ -112,7 +145,7 @@ fn origin(assignment: &Assignment) -> &'static str {
     }
 }
 
-fn source_of(
+pub(super) fn source_of(
     account: &AccountId,
     Assignment { symbol, position_side, from, .. }: &Assignment,
 ) -> PositionKey {

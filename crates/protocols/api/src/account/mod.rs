@@ -2,22 +2,28 @@
 //! statements, and the trader's overview.
 //!
 //! `position`, `balance`, `finding`, `report`, `journal`, `statement`, `assignment`, `overview` and `series`
-//! build the answers. The overview reads `figures` and `limit_use`, and `sampler` records the figures for the
-//! series. A change needs a reason, and is recorded in the audit history.
+//! build the answers. An assignment reads its `selection`, the overview reads `figures` and `limit_use`, and
+//! `sampler` records the figures for the series. A change needs a reason, and is recorded in the audit
+//! history.
 //!
 //! An answer of an unexpected kind is that of an earlier request under the same `request_id`.
+
+use std::collections::BTreeSet;
 
 use access::ReadScope;
 use consensus::Replica;
 use consensus::archive::JournalExtent;
-use domain::trading::SwitchResult;
+use domain::orders::OrderId;
 use domain::trading::command::{TradingAction, TradingAnswer};
+use domain::trading::journal::command::Selection;
 use domain::trading::journal::{Books, JournalAction};
+use domain::trading::{PositionKey, SwitchResult};
 use domain::{AccountId, Audit, Serial, State, level};
 use tonic::{Request, Response, Status};
 use wire::Method;
 use wire::v1::{self, account_service_server::AccountService};
 
+use self::selection::OrderEntries;
 use crate::call::{has_applied, propose_trading, read_state, reused_request_id};
 use crate::cluster::WallClock;
 use crate::faults::RequestErrors;
@@ -35,6 +41,7 @@ mod overview;
 pub(crate) mod position;
 mod report;
 mod sampler;
+mod selection;
 mod series;
 mod statement;
 
@@ -60,6 +67,15 @@ impl Accounts {
         let reading = self.replica.read().await.map_err(from_read)?;
         let (header, shown) = read_state(&self.replica, &reading, |state, _| show(state, reading.term));
         Ok((Some(header), shown?))
+    }
+
+    /// Reads the trades that these orders have in a position.
+    async fn select(&self, position: PositionKey, orders: &BTreeSet<OrderId>) -> Result<Selection, Status> {
+        let plan = |state: &State, _| {
+            Ok((OrderEntries::new(state, position, orders.clone()), JournalExtent::of(state)))
+        };
+        let (_, (entries, extent)) = self.read(plan).await?;
+        entries.read(self.replica.archive(), &extent).await
     }
 
     /// Returns the audit record of a change. Refuses a change without a reason.
@@ -311,25 +327,35 @@ impl AccountService for Accounts {
     ) -> Result<Response<v1::AssignResponse>, Status> {
         let id = WriteId::of(Method::AccountAssign, &request);
         let request = request.into_inner();
-        let (account, assignment) = assignment::parse(&request)?;
+        let (account, mut assignment) = assignment::parse(&request)?;
+        let orders = assignment::orders_of(&request);
+        if !orders.is_empty() {
+            assignment.selection =
+                Some(self.select(assignment::source_of(&account, &assignment), &orders).await?);
+        }
+
         let (header, preview) =
-            self.read(|state, _| Ok(assignment::preview(state, &account, &assignment))).await?;
+            self.read(|state, _| Ok(assignment::preview(state, &account, &assignment, &orders))).await?;
         if request.dry_run {
             return Ok(Response::new(v1::AssignResponse { header, ..preview? }));
         }
 
         // The command is proposed even if the preview has failed, because a retry must get its first outcome.
+        // It selects no trade then, so a new request changes nothing.
+        if preview.is_err() {
+            assignment.selection = Some(Selection { read_at: Serial(0), trades: Vec::new() });
+        }
+
         let audit =
             self.audit("journal assign", assignment::audit_subject(&account, &assignment), request.reason)?;
-        let action = JournalAction::Assign { assignment: assignment.clone(), audit };
+        let action = JournalAction::Assign { assignment, audit };
         let (header, answer) =
             propose_trading(&self.replica, &id, TradingAction::Journal { account, action }).await?;
         match answer {
             TradingAnswer::Switched(_) => {
                 Ok(Response::new(v1::AssignResponse { header: Some(header), ..preview.unwrap_or_default() }))
             }
-            TradingAnswer::Stale => Err(assignment::nothing_to_assign(&assignment)),
-            TradingAnswer::Unknown => Err(preview.err().unwrap_or_else(just_changed)),
+            TradingAnswer::Stale | TradingAnswer::Unknown => Err(preview.err().unwrap_or_else(just_changed)),
             _ => Err(reused_request_id()),
         }
     }

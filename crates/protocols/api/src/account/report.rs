@@ -141,7 +141,10 @@ fn closed_restored_trades(books: &Books) -> impl Iterator<Item = v1::Discrepancy
         let symbol = position::name(&key.symbol, key.position_side);
         line(
             "restored_trades",
-            format!("the profit of trades in {symbol} from after the backup belongs to no strategy"),
+            format!(
+                "the profit of trades in {symbol} from after the backup belongs to no strategy; if several bots \
+                 have made them, give each its own with --orders"
+            ),
             &format!(
                 "tenure journal assign {} --from restored --strategy S --reason WHY",
                 position::options(key)
@@ -256,7 +259,7 @@ fn way_to_assign(trading: &Trading, key: &PositionKey, from: &str) -> String {
 
     let strategies = trading.configuration.strategies().map(|strategy| &strategy.id);
     let is_in_desk = trading.configuration.instrument_of(&key.account, &key.symbol).is_some();
-    if !is_in_desk || assignment::is_sale_of_holdings(trading, key, strategies) {
+    if !is_in_desk || assignment::is_sale_of_holdings(trading, key, trading.quantity(key), strategies) {
         return format!("{adjust} --reason WHY");
     }
     format!("{adjust} [--strategy S] --reason WHY")

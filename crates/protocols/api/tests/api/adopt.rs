@@ -47,6 +47,7 @@ fn sale_by_hand(venue_id: usize) -> Action {
         venue_ms: Some(WALL_MS),
         venue_order_id: None,
         client_id: Some(name(&format!("bot-{venue_id}"))),
+        created_ms: None,
         terms: Some(terms),
         fact: Fact::Status { status: VenueStatus::Open, cumulative: Decimal::ZERO },
     })))

@@ -174,6 +174,7 @@ async fn restore(fixture: &Fixture, position_side: PositionSide) {
         venue_ms: Some(WALL_MS),
         venue_order_id: Some(name("9000")),
         client_id: None,
+        created_ms: None,
         terms: Some(terms),
         fact: Fact::Status { status: VenueStatus::Open, cumulative: Decimal::ZERO },
     };
@@ -199,6 +200,7 @@ async fn stop_from_outside(fixture: &Fixture, position_side: PositionSide) -> u6
         venue_ms: Some(WALL_MS),
         venue_order_id: None,
         client_id: None,
+        created_ms: None,
         terms: Some(terms),
         fact: Fact::Status { status: VenueStatus::Open, cumulative: Decimal::ZERO },
     };

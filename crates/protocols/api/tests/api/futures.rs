@@ -121,6 +121,7 @@ impl Fixture {
                 venue_ms: Some(WALL_MS),
                 venue_order_id: Some(name("900")),
                 client_id: None,
+                created_ms: None,
                 terms: Some(terms.clone()),
                 fact,
             };

@@ -71,6 +71,9 @@ pub struct Assign {
     /// The trades to give.
     #[arg(long, ignore_case = true)]
     from: Source,
+    /// Only the trades of these orders, if several bots have traded the symbol. Default: all.
+    #[arg(long, value_name = "ID", value_delimiter = ',')]
+    orders: Vec<u64>,
     /// Show their quantity and profit, and change nothing.
     #[arg(long)]
     dry_run: bool,
@@ -131,13 +134,14 @@ async fn export(client: &Client, Export { account, from, to, format }: Export) -
 }
 
 async fn assign(client: &Client, arguments: Assign, format: Format) -> Result<()> {
-    let Assign { account, strategy, symbol, position_side, from, dry_run, why } = arguments;
+    let Assign { account, strategy, symbol, position_side, from, orders, dry_run, why } = arguments;
     let mut request = v1::AssignRequest {
         account,
         strategy: strategy.clone(),
         symbol: symbol.clone(),
         position_side: position_side.unwrap_or_default().into(),
         from: v1::PositionSource::from(from).into(),
+        order_ids: orders,
         dry_run: true,
         reason: None,
         request_id: request_id(),

@@ -14,7 +14,7 @@ use wire::v1::order_service_server::OrderService;
 
 use super::Day;
 use crate::cluster::reason;
-use crate::desk::{ACCOUNT, HOLDINGS_SYMBOL, OWN_SYMBOL, TREND, base_of};
+use crate::desk::{ACCOUNT, GRID, HOLDINGS_SYMBOL, OWN_SYMBOL, TREND, base_of};
 use crate::judge::number;
 
 /// Number of times that the operator verifies the account and follows the report, before giving up.
@@ -156,9 +156,26 @@ impl Day {
             reason: reason(),
             ..Default::default()
         };
+
+        // Several bots can have made restored trades, so one order goes to the other strategy first.
+        if request.from() == v1::PositionSource::Restored
+            && let Some(order) = self.last_unassigned_order(&request.symbol).await
+        {
+            let of_order =
+                v1::AssignRequest { strategy: GRID.into(), order_ids: vec![order], ..request.clone() };
+            if self.cluster.accounts().assign(Request::new(of_order)).await.is_ok() {
+                self.count("assignments of orders");
+            }
+        }
+
         self.cluster.accounts().assign(Request::new(request)).await?;
         self.count("assignments");
         Ok(())
+    }
+
+    async fn last_unassigned_order(&self, symbol: &str) -> Option<u64> {
+        let mut rows = self.cluster.journal().await.into_iter();
+        rows.rfind(|row| row.kind == "trade" && row.symbol() == symbol && row.strategy.is_none())?.order_id
     }
 
     /// Engages a kill switch with a mass cancel, or releases it.

@@ -1,9 +1,7 @@
 //! Complete and once: each row of the exchange is in the journal, with its side and its amount.
 
 use rust_decimal::Decimal;
-use tonic::Request;
 use wire::v1;
-use wire::v1::account_service_server::AccountService;
 
 use super::Judge;
 use super::amounts::{Amounts, number};
@@ -14,7 +12,7 @@ impl Judge {
     /// Compares the journal with the ledger. Returns whether it lacks a trade that the exchange has
     /// forgotten.
     pub(super) async fn judge_rows(&mut self, ledger: &Ledger, cluster: &Cluster) -> bool {
-        let journal = journal(cluster).await;
+        let journal = cluster.journal().await;
         let journaled = self.journaled(&journal);
         for row @ v1::JournalRow { number, at_ms, booked_ms, kind, amount, asset, .. } in &journal {
             let (id, strategy, order) = (row.exchange_id(), row.strategy(), row.order_id());
@@ -55,7 +53,7 @@ impl Judge {
 
     /// Checks that the journal has every trade before the time that the report calls verified.
     pub(super) async fn judge_verified_rows(&mut self, ledger: &Ledger, verified_ms: i64, cluster: &Cluster) {
-        let journaled = self.journaled(&journal(cluster).await);
+        let journaled = self.journaled(&cluster.journal().await);
         let mut trades =
             ledger.rows.iter().filter(|row| row.kind == Kind::Trade && !self.forgotten.contains(row));
 
@@ -70,21 +68,6 @@ impl Judge {
         // The histories of a wallet have whole seconds.
         let since_opening = journal.iter().filter(|row| row.at_ms >= self.opened_ms - 1_000);
         since_opening.filter_map(as_listed).collect()
-    }
-}
-
-async fn journal(cluster: &Cluster) -> Vec<v1::JournalRow> {
-    let mut rows = Vec::new();
-    let mut request = v1::JournalRequest::default();
-    loop {
-        let page = cluster.accounts().journal(Request::new(request.clone())).await;
-        let page = page.expect("the history is complete").into_inner();
-        rows.extend(page.rows);
-
-        if page.next_page.is_empty() {
-            return rows;
-        }
-        request.page = page.next_page;
     }
 }
 

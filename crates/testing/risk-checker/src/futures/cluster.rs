@@ -180,6 +180,7 @@ impl Cluster {
             fact: self.fact(fact, &venue_id, START_MS + at_ms),
             venue_order_id: shows_order.then_some(venue_id),
             client_id: None,
+            created_ms: None,
             terms: shows_order.then(|| terms(&order)),
         }
     }

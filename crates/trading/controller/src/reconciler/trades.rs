@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use domain::limits::TRADES_PER_REPORT_MAX;
 use domain::orders::id::OrderId;
+use domain::orders::identity::SeenTrade;
 use domain::orders::order::Order;
 use domain::orders::report::{Fact, OrderName, Report, ReportSource, Terms};
 use domain::orders::table::Row;
@@ -188,7 +189,7 @@ impl Reconciler<'_> {
         let unlisted = self.unlisted_by_id(symbol, Order::venue_order_id);
         let known: BTreeMap<&VenueOrderId, OrderId> = by_order
             .iter()
-            .filter_map(|(id, trades)| Some((id, self.only_order_of(symbol, &trades[0])?)))
+            .filter_map(|(id, trades)| Some((id, self.only_order_of(symbol, id, trades)?)))
             .collect();
         let unknown = by_order.keys().filter(|id| !known.contains_key(id));
         let wanted = unknown.chain(unlisted.keys()).cloned().collect();
@@ -203,7 +204,8 @@ impl Reconciler<'_> {
             if let Some(order) = known.get(id) {
                 reports.extend(self.trade_reports(symbol, OrderName::Id(*order), trades));
             } else if let Some(status) = status_of(id) {
-                reports.extend(self.trade_reports(symbol, status.order.clone(), trades));
+                let of_trades = self.trade_reports(symbol, status.order.clone(), trades).into_iter();
+                reports.extend(of_trades.map(|report| Report { created_ms: status.created_ms, ..report }));
             } else {
                 match self.orphan_reports(symbol, id, trades) {
                     Ok(orphan) => reports.extend(orphan),
@@ -265,16 +267,23 @@ impl Reconciler<'_> {
         unlisted
     }
 
-    /// Returns the order in the log that has the order id of a trade. An exchange that was reset uses its ids
-    /// again, so it is `None` if several have it, or if the trade contradicts the only one.
-    fn only_order_of(&self, symbol: &Symbol, trade: &Trade) -> Option<OrderId> {
-        let name = (self.handle.account.clone(), symbol.clone(), trade.key.venue_order_id.clone());
+    /// Returns the order in the log that has the order id of these trades. An exchange that was reset uses
+    /// its ids again, so it is `None` if several have it, or if a trade contradicts the only one.
+    fn only_order_of(&self, symbol: &Symbol, id: &VenueOrderId, trades: &[Trade]) -> Option<OrderId> {
+        let name = (self.handle.account.clone(), symbol.clone(), id.clone());
         let state = self.state();
         let mut orders = state.orders().claiming(&name);
         let only = orders.next().filter(|_| orders.next().is_none())?;
 
-        let has_other_side = only.side().zip(trade.side).is_some_and(|(ordered, traded)| ordered != traded);
-        (!has_other_side && !only.was_filled_before(trade.fill.venue_ms)).then_some(only.id)
+        let is_contradicted = trades.iter().any(|Trade { key, side, fill, .. }| {
+            only.contradicts_trade(SeenTrade {
+                key,
+                side: *side,
+                venue_ms: fill.venue_ms,
+                is_bust: fill.is_bust,
+            })
+        });
+        (!is_contradicted).then_some(only.id)
     }
 
     /// Queries the status of these orders. One query may answer only some of them.
@@ -347,6 +356,7 @@ impl Reconciler<'_> {
                 symbol: symbol.clone(),
                 order: order.clone(),
                 client_id: None,
+                created_ms: None,
                 by: ReportSource::Venue,
                 venue_ms: None,
                 venue_order_id: Some(chunk[0].key.venue_order_id.clone()),

@@ -4,28 +4,32 @@
 //! A bot that has bought and sold after a backup has no quantity to adjust, and its loss would belong to
 //! nobody. For the same reason an adjustment that gives a strategy the last of a restored position takes the
 //! closed trades along.
+//!
+//! If several bots have traded the symbol, an assignment names orders. Each of their trades is then reversed,
+//! and booked again for the strategy.
 
 use planted::Bug;
 
 use crate::desk::journal::{self, Cause, Recount};
 use crate::desk::{DeskMut, order_store};
 use crate::trading::command::{Adjustment, TradingAnswer};
-use crate::trading::day_loss::limits_of_strategy;
-use crate::trading::journal::command::Assignment;
+use crate::trading::day_loss::{count_in_its_day, limits_of_strategy};
+use crate::trading::journal::command::{Assignment, Selection};
 use crate::trading::journal::entry::PositionChange;
 use crate::trading::journal::lot::Effect;
-use crate::trading::journal::{Kind, Movement};
+use crate::trading::journal::{Kind, List, Movement, Trade};
 use crate::trading::profit::PositionSums;
 use crate::trading::venue::Instrument;
-use crate::trading::{Holder, PositionKey, SwitchResult, Total, Trading};
-use crate::{AccountId, Audit, Refusal};
+use crate::trading::{Holder, PositionKey, SwitchResult, Total, Trading, Unassigned};
+use crate::{AccountId, Audit, Refusal, StrategyId};
 
 /// Applies an assignment. Answers [`TradingAnswer::Unknown`] if the desk lacks its names, and
-/// [`TradingAnswer::Stale`] if the position has no unassigned trades.
+/// [`TradingAnswer::Stale`] if the position has no unassigned trades, or if the selected ones may have
+/// changed.
 pub(super) fn assign(
     desk: &mut DeskMut<'_>,
     account: &AccountId,
-    Assignment { symbol, position_side, from, to }: Assignment,
+    Assignment { symbol, position_side, from, to, selection }: Assignment,
     audit: Audit,
 ) -> Result<TradingAnswer, Refusal> {
     let configuration = desk.trading.configuration.clone();
@@ -38,25 +42,20 @@ pub(super) fn assign(
     let target = source.held_by(Holder::Strategy(to.clone()));
     let books = &desk.trading.journal.books[account];
     let Some(&traded_ms) = books.unassigned.get(&source) else { return Ok(TradingAnswer::Stale) };
-    let quantity = books.lots.get(&source).map(|lot| lot.quantity.decimal());
 
     // The owner of a trade is only a label, so the entries belong to the time of the last trade.
     let at_ms = traded_ms.max(books.opened_ms);
+    if selection.as_ref().is_some_and(|selection| is_outdated(desk, &source, selection)) {
+        return Ok(TradingAnswer::Stale);
+    }
     desk.audit(audit)?;
 
-    if let Some((quantity, price)) = quantity.zip(desk.trading.average_price(&source)) {
-        let adjustment = Adjustment {
-            account: account.clone(),
-            symbol: source.symbol.clone(),
-            position_side,
-            from: Some(from),
-            to: Some(to),
-            quantity,
-            price: Some(price),
-        };
-        move_open_quantity(desk, &adjustment, instrument, at_ms);
+    if let Some(selection) = selection {
+        move_trades(desk, (&source, &target), instrument, selection);
+    } else {
+        move_open_quantity(desk, &source, (from, to), instrument, at_ms);
+        move_closed_trades(desk, (&source, &target), instrument, at_ms);
     }
-    move_closed_trades(desk, (&source, &target), instrument, at_ms);
 
     for position in [&source, &target] {
         order_store::follow_position(desk, position);
@@ -82,10 +81,95 @@ pub(super) fn follow_adjustment(desk: &mut DeskMut<'_>, adjustment: &Adjustment)
     move_closed_trades(desk, (&source, &target), instrument, at_ms);
 }
 
-fn move_open_quantity(desk: &mut DeskMut<'_>, adjustment: &Adjustment, instrument: &Instrument, at_ms: i64) {
-    let Some((source, target)) = adjustment.source().zip(adjustment.target()) else { return };
+/// Returns whether the selected trades may no longer be those of the position.
+fn is_outdated(desk: &DeskMut<'_>, source: &PositionKey, Selection { read_at, trades }: &Selection) -> bool {
+    let Some(last) = trades.last() else { return true };
+    let list = List::Trades(source.symbol.clone());
+    trades.iter().any(|trade| trade.position() != source)
+        || journal::has_changed_since(desk, &source.account, &list, *read_at, last.venue_ms)
+}
+
+/// Reverses the selected trades, and books them again for a strategy.
+fn move_trades(
+    desk: &mut DeskMut<'_>,
+    (source, target): (&PositionKey, &PositionKey),
+    instrument: &Instrument,
+    selection: Selection,
+) {
+    let level = desk.clock.level;
+    let trading = &mut **desk.trading;
+    let day_before = trading.profits.today.clone();
+
+    let lot = selection.lot(instrument);
+    let is_restored = source.holder == Holder::Restored;
+    let false_loss =
+        if is_restored { trading.false_loss(source, lot, lot.quantity, target) } else { Total::ZERO };
+
+    // At two different prices the move itself would make a profit.
+    if let Some(price) = trading.valued_at(source) {
+        let first_sums = PositionSums::at(price, trading.counters.position(target));
+        trading.profits.sums.entry(target.clone()).or_insert(first_sums);
+    }
+
+    let reversals = selection.trades.iter().rev().map(Trade::reversed);
+    let assigned = selection.trades.iter().map(|trade| trade.clone().held_by(target.holder.clone()));
+    let entries = Vec::from_iter(reversals.chain(assigned));
+    for entry in &entries {
+        count_in_its_day(trading, entry.venue_ms, |trading| trading.count_execution(&entry.change, level));
+    }
+
+    // A gain must not make room under the strategy's limits.
+    let limits = limits_of_strategy(trading, target);
+    for key in &limits {
+        let before = day_before.get(key).map_or(Total::ZERO, |day| day.now);
+        if let Some(day) = trading.profits.today.get_mut(key) {
+            day.now = day.now.min(before.plus(false_loss));
+        }
+    }
+
+    journal::book_trades(desk, entries);
+    desk.trading.keep_lowest(limits);
+    forget_if_empty(desk.trading, source);
+}
+
+/// Ends the wait for an assignment once the last trade of a position has left it.
+fn forget_if_empty(trading: &mut Trading, source: &PositionKey) {
+    let is_empty = |sums: &PositionSums| *sums == PositionSums::at(sums.price, Total::ZERO);
+    if !trading.counters.position(source).is_zero() || !trading.profits.sums.get(source).is_none_or(is_empty)
+    {
+        return;
+    }
+
+    trading.profits.sums.remove(source);
+    trading.profits.unassigned_today.remove(source);
+    if let Some(books) = trading.journal.books.get_mut(&source.account) {
+        books.unassigned.remove(source);
+    }
+}
+
+/// Moves the open quantity of a position at its average price.
+fn move_open_quantity(
+    desk: &mut DeskMut<'_>,
+    source: &PositionKey,
+    (from, to): (Unassigned, StrategyId),
+    instrument: &Instrument,
+    at_ms: i64,
+) {
+    let lot = desk.trading.journal.books[&source.account].lots.get(source);
+    let Some((lot, price)) = lot.zip(desk.trading.average_price(source)) else { return };
+    let target = source.held_by(Holder::Strategy(to.clone()));
+    let adjustment = &Adjustment {
+        account: source.account.clone(),
+        symbol: source.symbol.clone(),
+        position_side: source.position_side,
+        from: Some(from),
+        to: Some(to),
+        quantity: lot.quantity.decimal(),
+        price: Some(price),
+    };
+
     let profit_of_both =
-        |desk: &DeskMut<'_>| profit_of(desk, &source, instrument).plus(profit_of(desk, &target, instrument));
+        |desk: &DeskMut<'_>| profit_of(desk, source, instrument).plus(profit_of(desk, &target, instrument));
     let before = profit_of_both(desk);
 
     let now_ms = desk.clock.wall_ms().unwrap_or_default();

@@ -15,7 +15,6 @@ use crate::orders::reason::{Fault, Field};
 use crate::orders::report::{OrderName, ReportSource, Weight};
 use crate::orders::table::Row;
 use crate::orders::{Fact, Fill, Order, OrderId, Reason, Report};
-use crate::trading::Market;
 use crate::{Answer, Asset, Decimal, Lease, Refusal, VenueOrderId, level};
 
 /// Applies a report. A report about an unknown order is rejected unless it creates an external one: only
@@ -229,7 +228,7 @@ pub fn find_reported<'a>(desk: DeskView<'a>, report: &Report) -> Option<&'a Row>
         }
 
         // Of two orders with one id, a trade belongs to the one that is nearer to it in time.
-        let possible = desk.orders.claiming(&name).filter(|order| !is_of_later_order(report, order));
+        let possible = desk.orders.claiming(&name).filter(|order| !order.contradicts_report(report));
         possible.min_by_key(|order| distance_ms(report, order).unwrap_or(u64::MAX))
     };
     let as_stop = || {
@@ -244,27 +243,6 @@ pub fn find_reported<'a>(desk: DeskView<'a>, report: &Report) -> Option<&'a Row>
 fn distance_ms(report: &Report, order: &Order) -> Option<u64> {
     let reported_ms = report.venue_ms.or_else(|| report.trades().first()?.1.venue_ms)?;
     Some(reported_ms.abs_diff(order.venue.venue_ms?))
-}
-
-/// Returns whether a report contradicts the Spot order that has its id at the venue. A venue that was reset
-/// uses its ids again, and the old order must not get the fills of the new one.
-fn is_of_later_order(report: &Report, order: &Order) -> bool {
-    if order.market != Market::Spot || report.by != ReportSource::Venue {
-        return false;
-    }
-
-    // An amendment changes only the quantity.
-    let terms = report.terms.as_ref().zip(order.venue.terms.as_ref());
-    let has_other_terms = terms.is_some_and(|(new, (_, old))| {
-        new.side != old.side || new.price.zip(old.price).is_some_and(|(new, old)| new != old)
-    });
-
-    // Only a bust comes after the last fill.
-    let trades_again =
-        report.trades().iter().any(|(_, fill)| !fill.is_bust && order.was_filled_before(fill.venue_ms));
-    let has_other_quantity = terms.is_some_and(|(new, (_, old))| new.quantity != old.quantity);
-
-    has_other_terms || trades_again || has_other_quantity && order.was_filled_before(report.venue_ms)
 }
 
 /// Returns how much the reports of bots count on the order's account. They are hints if the desk no

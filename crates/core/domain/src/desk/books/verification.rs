@@ -7,8 +7,6 @@ use std::collections::BTreeSet;
 
 use super::assignment;
 use crate::desk::{DeskMut, DeskView, journal, order_store};
-use crate::history::HistoryEvent;
-use crate::limits::TRADE_TIME_SKEW_MS_MAX;
 use crate::trading::command::TradingAnswer;
 use crate::trading::day_loss::count_in_its_day;
 use crate::trading::journal::comparison::Period;
@@ -127,7 +125,7 @@ fn record_verified(desk: &mut DeskMut<'_>, account: &AccountId, verified: Verifi
     if !books_of(desk, account).lists.contains_key(&verified.list) || !is_of_list(account, &verified) {
         return TradingAnswer::Unknown;
     }
-    if has_changed_since(desk, account, &verified) {
+    if journal::has_changed_since(desk, account, &verified.list, verified.read_at, verified.to_ms) {
         return TradingAnswer::Stale;
     }
 
@@ -191,26 +189,6 @@ fn is_of_list(account: &AccountId, Verified { list, trades, payments, .. }: &Ver
             payments.is_empty() && trades.iter().all(is_in_symbol)
         }
     }
-}
-
-/// Returns whether the list may have got an entry in or near the period since the leader has read it.
-fn has_changed_since(desk: &DeskMut<'_>, account: &AccountId, verified: &Verified) -> bool {
-    // The records of a sealed file are no longer at hand.
-    let history = desk.trail.history();
-    if history.sealed().last().is_some_and(|file| file.last > verified.read_at) {
-        return true;
-    }
-
-    let until_ms = verified.to_ms.saturating_add(TRADE_TIME_SKEW_MS_MAX);
-    let mut newer = history.tail().iter().rev().take_while(|record| record.serial > verified.read_at);
-    newer.any(|record| {
-        let HistoryEvent::Journal(entries) = &record.event else { return false };
-        entries.iter().any(|entry| {
-            entry.account == *account
-                && entry.at_ms() < until_ms
-                && entry.movement.list().as_ref() == Some(&verified.list)
-        })
-    })
 }
 
 fn book_corrections(desk: &mut DeskMut<'_>, account: &AccountId, trades: Vec<Trade>, payments: Vec<Payment>) {

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::closing::expected_balances;
+use super::contracts::shift_contracts;
 use super::suspense::{books_of, take_back_amounts, take_back_contracts};
 use super::writing::book;
 use crate::desk::{DeskMut, DeskView};
@@ -173,7 +174,9 @@ fn book_positions(desk: &mut DeskMut<'_>, account: &AccountId, cause: Cause) {
         let instrument = configuration.instrument_of(account, &position.symbol);
         let unit_cost = instrument.map_or(price, |instrument| instrument.unit_price(price));
         let mut effect = match cause.kind {
-            Kind::Suspense => lot.shift(quantity, quantity.times(unit_cost)),
+            Kind::Suspense => {
+                shift_contracts(desk, &position, cause.at_ms, (quantity, quantity.times(unit_cost)))
+            }
             _ => lot.trade(quantity, unit_cost),
         };
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use super::contracts::shift_contracts;
 use super::writing::book;
 use crate::desk::DeskMut;
 use crate::trading::journal::acceptances::Accepted;
@@ -70,14 +71,13 @@ pub(super) fn take_back_contracts(desk: &mut DeskMut<'_>, position: &PositionKey
 
         let instrument = desk.trading.configuration.instrument_of(&position.account, &position.symbol);
         let cost = quantity.times(instrument.map_or(price, |instrument| instrument.unit_price(price)));
-        let lot = books_of(desk, &position.account).lots.get(position).copied().unwrap_or_default();
         let change = PositionChange {
             venue_ms: at_ms,
             kind: Kind::Suspense,
             position: position.clone(),
             base: None,
             price,
-            effect: lot.shift(quantity, cost),
+            effect: shift_contracts(desk, position, at_ms, (quantity, cost)),
         };
         book(desk, &position.account, Movement::Position(change));
     }

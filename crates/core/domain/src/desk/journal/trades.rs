@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use planted::Sabotage;
 
-use super::suspense::book_in_place_of_suspense;
+use super::contracts::shift_contracts;
+use super::suspense::{book_in_place_of_suspense, books_of};
 use crate::AccountId;
 use crate::desk::DeskMut;
 use crate::limits::SAME_TRADE_MS;
@@ -13,10 +14,10 @@ use crate::trading::balance::Transfer;
 use crate::trading::day_loss::count_in_its_day;
 use crate::trading::execution::ExecutionChange;
 use crate::trading::journal::entry::{BalanceChange, BookedPayment, BookedTrade};
-use crate::trading::journal::lot::{Effect, Lot};
+use crate::trading::journal::lot::Effect;
 use crate::trading::journal::{Kind, Movement, Payment, Trade};
 use crate::trading::venue::Instrument;
-use crate::trading::{Market, PositionKey, Total};
+use crate::trading::{Market, PositionKey};
 
 const MINUTE_MS: i64 = 60_000;
 
@@ -144,8 +145,7 @@ fn book_trade(desk: &mut DeskMut<'_>, trade: Trade) {
         books.note_stand_in(order, trade.change.bought());
     }
 
-    let lot = books.lots.get(&position).copied().unwrap_or_default();
-    let effect = effect_of(&trade.change, lot, instrument);
+    let effect = effect_of(desk, &trade, instrument);
     let base = instrument.held_asset().cloned();
     let booked = BookedTrade { trade, base, quote: instrument.quote.clone(), effect };
 
@@ -176,19 +176,21 @@ pub(crate) fn book_transfer(desk: &mut DeskMut<'_>, account: &AccountId, transfe
     book_in_place_of_suspense(desk, account, Movement::Balance(change));
 }
 
-/// Returns the effect of a trade on its lot. A fee in the base asset makes the quantity smaller.
-fn effect_of(change: &ExecutionChange, lot: Lot, instrument: &Instrument) -> Effect {
-    let base_fee = change.fee().filter(|(asset, _)| Some(*asset) == instrument.held_asset());
-    let quantity = change.bought().minus(base_fee.map_or(Total::ZERO, |(_, fee)| fee));
+/// Returns the effect of a trade on its lot.
+fn effect_of(desk: &mut DeskMut<'_>, trade: &Trade, instrument: &Instrument) -> Effect {
+    let (position, change) = (trade.position(), &trade.change);
+    let quantity = change.bought_after_fee(instrument);
     let price = instrument.unit_price(change.execution.price);
 
     // A futures exchange books the profit itself, and so decides how much of the cost a trade takes out. With
     // its figure the cost does not depend on the order in which the trades arrive.
     if change.market == Market::Linear {
         let realized = change.quote_change();
-        return Effect { realized, ..lot.shift(quantity, quantity.times(price).plus(realized)) };
+        let cost = quantity.times(price).plus(realized);
+        return Effect { realized, ..shift_contracts(desk, position, trade.venue_ms, (quantity, cost)) };
     }
 
+    let lot = books_of(desk, &position.account).lots.get(position).copied().unwrap_or_default();
     let is_reversal = change.is_undone != change.is_bust;
     if is_reversal { lot.reverse(quantity, price) } else { lot.trade(quantity, price) }
 }

@@ -1,12 +1,13 @@
 //! Numbers the entries of a command, and appends them to the history.
 
 use crate::desk::DeskMut;
+use crate::limits::TRADE_TIME_SKEW_MS_MAX;
 use crate::trading::configuration::Day;
 use crate::trading::exposure::update_or_remove;
 use crate::trading::journal::lot::Lot;
 use crate::trading::journal::row::Unit;
-use crate::trading::journal::{Entry, Kind, Movement};
-use crate::{AccountId, HistoryEvent};
+use crate::trading::journal::{Entry, Kind, List, Movement};
+use crate::{AccountId, HistoryEvent, Serial};
 
 /// Books a movement on an account that has books. The caller changes its positions and balances.
 pub(crate) fn book(desk: &mut DeskMut<'_>, account: &AccountId, movement: Movement) {
@@ -53,6 +54,32 @@ pub(crate) fn write_entries(desk: &mut DeskMut<'_>) {
         desk.clock.next_serial();
     }
     desk.trail.append(desk.clock, desk.at.term, HistoryEvent::Journal(entries.into()));
+}
+
+/// Returns whether a list may have got an entry before or near `to_ms` since its journal was read.
+pub(crate) fn has_changed_since(
+    desk: &DeskMut<'_>,
+    account: &AccountId,
+    list: &List,
+    read_at: Serial,
+    to_ms: i64,
+) -> bool {
+    // The records of a sealed file are no longer at hand.
+    let history = desk.trail.history();
+    if history.sealed().last().is_some_and(|file| file.last > read_at) {
+        return true;
+    }
+
+    let until_ms = to_ms.saturating_add(TRADE_TIME_SKEW_MS_MAX);
+    let mut newer = history.tail().iter().rev().take_while(|record| record.serial > read_at);
+    newer.any(|record| {
+        let HistoryEvent::Journal(entries) = &record.event else { return false };
+        entries.iter().any(|entry| {
+            entry.account == *account
+                && entry.at_ms() < until_ms
+                && entry.movement.list().as_ref() == Some(list)
+        })
+    })
 }
 
 /// Returns the day under which the time of an entry is kept. A bot can report any time, so it is a day since

@@ -68,13 +68,19 @@ impl<Subject: Clone + Ord> Acceptances<Subject> {
         [vec![replaced], self.close_if_settled(subject)].concat()
     }
 
+    /// Removes and returns all that covers a time.
+    pub(crate) fn take_covering(&mut self, subject: &Subject, at_ms: i64) -> Vec<Accepted> {
+        self.0.extract_if(from(subject, at_ms), |_, _| true).map(|(_, accepted)| accepted).collect()
+    }
+
     fn close_if_settled(&mut self, subject: &Subject) -> Vec<Accepted> {
         if !self.open(subject).is_zero() {
             return Vec::new();
         }
 
-        let closed = self.0.extract_if(from(subject, i64::MIN), |_, _| true);
-        closed.map(|(_, accepted)| accepted).filter(|accepted| !accepted.open.is_zero()).collect()
+        let mut closed = self.take_covering(subject, i64::MIN);
+        closed.retain(|accepted| !accepted.open.is_zero());
+        closed
     }
 }
 

@@ -46,6 +46,9 @@ pub struct Books {
     /// The latest accepted findings of balances and of positions.
     pub accepted_balances: Acceptances<Asset>,
     pub accepted_positions: Acceptances<PositionKey>,
+    /// The cost that futures positions had left when they became flat. It stands for missing trades as an
+    /// accepted finding does.
+    pub dropped_costs: Acceptances<PositionKey>,
     /// The latest orders with a quantity that is booked without its fills, and that quantity. Never zero.
     pub stand_ins: BTreeMap<OrderId, Total>,
     /// Time of the last trade of each position that belongs to no strategy, until an operator assigns it.

@@ -3,12 +3,16 @@
 use std::collections::BTreeSet;
 
 use super::entry::{Payment, Trade};
+use super::lot::Lot;
 use super::progress::{Compared, Doubt, List};
 use crate::limits::{ENTRY_BYTES, NAME_BYTES_MAX};
 use crate::orders::PositionSide;
 use crate::trading::balance::Transfer;
+use crate::trading::profit::PositionSums;
 use crate::trading::scope::Unassigned;
-use crate::{Audit, Serial, StrategyId, Symbol};
+use crate::trading::total::Total;
+use crate::trading::venue::Instrument;
+use crate::{Audit, Decimal, Serial, StrategyId, Symbol};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum JournalAction {
@@ -52,6 +56,40 @@ pub struct Assignment {
     pub position_side: PositionSide,
     pub from: Unassigned,
     pub to: StrategyId,
+    /// `None`: all trades of the position.
+    pub selection: Option<Selection>,
+}
+
+/// The trades of some orders in a position that several bots have traded.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Selection {
+    /// Serial of the state whose journal had them. The command is refused if they may have changed since.
+    pub read_at: Serial,
+    /// The oldest first.
+    pub trades: Vec<Trade>,
+}
+
+impl Selection {
+    /// Returns the position that these trades make alone.
+    pub fn lot(&self, instrument: &Instrument) -> Lot {
+        self.trades.iter().fold(Lot::default(), |lot, Trade { change, .. }| {
+            lot.plus(
+                lot.trade(change.bought_after_fee(instrument), instrument.unit_price(change.execution.price)),
+            )
+        })
+    }
+
+    /// Returns their profit after fees, with the open quantity valued at `price`.
+    pub fn profit(&self, instrument: &Instrument, price: Decimal) -> Total {
+        let mut sums = PositionSums::at(price, Total::ZERO);
+        for Trade { change, .. } in &self.trades {
+            sums.cost = sums.cost.plus(change.cost());
+            if let Some((asset, fee)) = change.fee() {
+                sums.add_fee(asset, fee);
+            }
+        }
+        sums.profit(self.trades.iter().map(|trade| trade.change.bought()).sum(), instrument)
+    }
 }
 
 impl JournalAction {
@@ -65,14 +103,20 @@ impl JournalAction {
             }
             Self::Begin { .. } => NAME_BYTES_MAX,
             Self::Verified(verified) => {
-                let correction_bytes = ENTRY_BYTES + 6 * NAME_BYTES_MAX;
                 let rows = verified.trades.len() + verified.payments.len() + verified.event_only.len();
-                4 * NAME_BYTES_MAX + rows * correction_bytes
+                4 * NAME_BYTES_MAX + rows * ROW_BYTES
             }
-            Self::Run { audit, .. } | Self::Assign { audit, .. } => 3 * NAME_BYTES_MAX + audit.bytes(),
+            Self::Run { audit, .. } => 3 * NAME_BYTES_MAX + audit.bytes(),
+            Self::Assign { assignment, audit } => {
+                let rows = assignment.selection.as_ref().map_or(0, |selection| selection.trades.len());
+                3 * NAME_BYTES_MAX + audit.bytes() + rows * ROW_BYTES
+            }
         }
     }
 }
+
+/// Upper bound of an encoded trade, payment or transfer.
+const ROW_BYTES: usize = ENTRY_BYTES + 6 * NAME_BYTES_MAX;
 
 /// Bytes that the encoding adds to a name.
 const FRAMING_BYTES: usize = 4;

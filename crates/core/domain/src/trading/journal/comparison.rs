@@ -113,7 +113,7 @@ pub fn compare_trades(journaled: &[Trade], listed: &[Trade], period: Period) -> 
 
 /// Returns the entries of fills that no reversal has taken back, by their ids. A reversal that has found
 /// nothing to take back stands too: it is a wrong entry like any other.
-fn standing_trades(journaled: &[Trade]) -> BTreeMap<&Option<FillKey>, Vec<&Trade>> {
+pub fn standing_trades(journaled: &[Trade]) -> BTreeMap<&Option<FillKey>, Vec<&Trade>> {
     let mut standing: BTreeMap<_, Vec<&Trade>> = BTreeMap::new();
     for entry in journaled.iter().filter(|entry| entry.change.fill.is_some()) {
         let of_id = standing.entry(&entry.change.fill).or_default();

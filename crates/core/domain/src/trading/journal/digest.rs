@@ -49,6 +49,7 @@ impl Books {
             suspense,
             accepted_balances,
             accepted_positions,
+            dropped_costs,
             stand_ins,
             unassigned,
             lists,
@@ -69,6 +70,10 @@ impl Books {
         for ((position, covers_ms), accepted) in &accepted_positions.0 {
             position.feed(hasher.bytes(b"accepted position").i64(*covers_ms));
             accepted.feed(hasher);
+        }
+        for ((position, covers_ms), dropped) in &dropped_costs.0 {
+            position.feed(hasher.bytes(b"dropped cost").i64(*covers_ms));
+            dropped.feed(hasher);
         }
         for (order, quantity) in stand_ins {
             quantity.feed(hasher.bytes(b"stand-in").u64(order.0.0));

@@ -11,7 +11,7 @@ use crate::limits::{ENTRY_BYTES, SUM_BYTES, TRADE_TIME_SKEW_MS_MAX};
 use crate::orders::OrderId;
 use crate::trading::execution::ExecutionChange;
 use crate::trading::futures::income::Income;
-use crate::trading::scope::PositionKey;
+use crate::trading::scope::{Holder, PositionKey};
 use crate::trading::total::Total;
 use crate::words::words;
 use crate::{AccountId, Asset, Decimal, Symbol};
@@ -211,6 +211,12 @@ impl Trade {
     pub fn reversed(&self) -> Self {
         let change = ExecutionChange { is_undone: !self.change.is_undone, ..self.change.clone() };
         Self { change, ..self.clone() }
+    }
+
+    #[must_use]
+    pub fn held_by(mut self, holder: Holder) -> Self {
+        self.change.execution.key.holder = holder;
+        self
     }
 
     /// Returns whether the two have the same ids, at times that are close enough for one trade. The ids alone

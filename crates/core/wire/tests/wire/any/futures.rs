@@ -38,6 +38,7 @@ pub(crate) fn action() -> BoxedStrategy<Action> {
             venue_ms: None,
             venue_order_id: None,
             client_id: None,
+            created_ms: None,
             terms: None,
             fact,
         })

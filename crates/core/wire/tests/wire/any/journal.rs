@@ -10,7 +10,7 @@ use domain::trading::command::{Adjustment, TradingAction};
 use domain::trading::execution::ExecutionChange;
 use domain::trading::journal::acceptances::{Acceptances, Accepted};
 use domain::trading::journal::books::{KeyedAdjustment, Restore};
-use domain::trading::journal::command::Assignment;
+use domain::trading::journal::command::{Assignment, Selection};
 use domain::trading::journal::entry::{
     BalanceChange, BookedPayment, BookedTrade, Closing, PositionChange, Sums,
 };
@@ -49,8 +49,16 @@ pub(crate) fn action() -> BoxedStrategy<TradingAction> {
                     run,
                 }))
             });
-    let assignment = (name(), position_side(), select(&Unassigned::ALL), name())
-        .prop_map(|(symbol, position_side, from, to)| Assignment { symbol, position_side, from, to });
+    let selection =
+        (serial(), vec(trade(), 0..3)).prop_map(|(read_at, trades)| Selection { read_at, trades });
+    let assignment = (name(), position_side(), select(&Unassigned::ALL), name(), option::of(selection))
+        .prop_map(|(symbol, position_side, from, to, selection)| Assignment {
+            symbol,
+            position_side,
+            from,
+            to,
+            selection,
+        });
 
     let action = prop_oneof![
         verified,
@@ -146,6 +154,7 @@ fn books() -> BoxedStrategy<Books> {
     let findings = (
         btree_map((name(), any::<i64>()), accepted(), 0..3).prop_map(Acceptances),
         btree_map((position_key(), any::<i64>()), accepted(), 0..3).prop_map(Acceptances),
+        btree_map((position_key(), any::<i64>()), accepted(), 0..3).prop_map(Acceptances),
         btree_map(order_id(), total(), 0..3),
     );
     let delay = any::<[i64; 2]>().prop_map(|[from_ms, to_ms]| Delay { from_ms, to_ms });
@@ -168,13 +177,14 @@ fn books() -> BoxedStrategy<Books> {
                 (lists, delays, compared, run),
                 (event_only, restores),
             )| {
-                let (accepted_balances, accepted_positions, stand_ins) = findings;
+                let (accepted_balances, accepted_positions, dropped_costs, stand_ins) = findings;
                 Books {
                     opened_ms,
                     lots,
                     suspense,
                     accepted_balances,
                     accepted_positions,
+                    dropped_costs,
                     stand_ins,
                     unassigned,
                     lists,

@@ -220,11 +220,22 @@ fn report() -> BoxedStrategy<Report> {
     ];
     let by = select(vec![ReportSource::Venue, ReportSource::Bot]);
     let content =
-        (option::of(any::<i64>()), option::of(name()), option::of(name()), option::of(terms()), fact());
+        (any::<[Option<i64>; 2]>(), option::of(name()), option::of(name()), option::of(terms()), fact());
     (name(), name(), order, by, content)
         .prop_map(|(account, symbol, order, by, content)| {
-            let (venue_ms, venue_order_id, client_id, terms, fact) = content;
-            Report { account, symbol, order, by, venue_ms, venue_order_id, client_id, terms, fact }
+            let ([venue_ms, created_ms], venue_order_id, client_id, terms, fact) = content;
+            Report {
+                account,
+                symbol,
+                order,
+                by,
+                venue_ms,
+                venue_order_id,
+                client_id,
+                created_ms,
+                terms,
+                fact,
+            }
         })
         .boxed()
 }

@@ -9,6 +9,7 @@ use consensus::archive::HistoryExtent;
 use domain::desk::journal::time_of_fill;
 use domain::orders::booking::Booking;
 use domain::orders::id::{ClientOrderId, OrderId};
+use domain::orders::identity::SeenTrade;
 use domain::orders::intent::Side;
 use domain::orders::order::{Order, Sender};
 use domain::orders::report::OrderName;
@@ -61,7 +62,7 @@ impl Reconciler<'_> {
             let side = trade.change.execution.side;
             if let Some(entry) = wrong.iter().find(|entry| entry.change.execution.side == side) {
                 corrections
-                    .push(Trade { order: entry.order, ..held_by(trade, entry.position().holder.clone()) });
+                    .push(Trade { order: entry.order, ..trade.held_by(entry.position().holder.clone()) });
                 continue;
             }
 
@@ -69,11 +70,11 @@ impl Reconciler<'_> {
             match self.order_of(&trade, client_id).await? {
                 Some(order) => {
                     let holder = self.holder_of(order.position_key());
-                    corrections.extend(entries_for_order(&order, held_by(trade, holder)));
+                    corrections.extend(entries_for_order(&order, trade.held_by(holder)));
                 }
                 None => {
                     let holder = self.holder_without_order(trade.position(), client_id);
-                    corrections.push(held_by(trade, holder));
+                    corrections.push(trade.held_by(holder));
                 }
             }
         }
@@ -173,23 +174,25 @@ impl Reconciler<'_> {
     }
 }
 
-/// Returns whether a trade can be one of an order: it has the order's side, and the order has it already or
-/// room for it.
+/// Returns whether a trade can be one of an order: it does not contradict the order, and that has it already
+/// or room for it.
 fn explains(order: &Order, trade: &Trade) -> bool {
-    let execution = &trade.change.execution;
-    let has_side = order.side().is_none_or(|side| side == execution.side)
-        && order.position_key().symbol == execution.key.symbol;
+    let ExecutionChange { execution, fill: Some(key), is_bust, .. } = &trade.change else { return false };
+    let seen =
+        SeenTrade { key, side: Some(execution.side), venue_ms: Some(trade.venue_ms), is_bust: *is_bust };
+    if *order.symbol() != execution.key.symbol || order.contradicts_trade(seen) {
+        return false;
+    }
 
     let evidence = order.evidence();
     let has_room = order.end_at_venue().is_none()
         || !evidence.is_alive()
         || evidence.missing().is_positive()
         || order.booking().is_some();
-    let fill = trade.change.fill.as_ref().and_then(|key| evidence.fills.get(key));
 
     // A bot's report of the fill can have any quantity.
-    has_side
-        && fill.map_or(has_room, |fill| fill.quantity == execution.quantity || order.is_sent_by(Sender::Bot))
+    let fill = evidence.fills.get(key);
+    fill.map_or(has_room, |fill| fill.quantity == execution.quantity || order.is_sent_by(Sender::Bot))
 }
 
 /// Returns the entries that book a trade of an order, and take back what the journal has in its place.
@@ -218,11 +221,6 @@ fn stand_in_for(order: &Order, trade: &Trade) -> Trade {
         venue_ms: time_of_fill(order, None).unwrap_or(trade.venue_ms),
         order: Some(order.id),
     }
-}
-
-fn held_by(mut trade: Trade, holder: Holder) -> Trade {
-    trade.change.execution.key.holder = holder;
-    trade
 }
 
 fn venue_order_id(trade: &Trade) -> Option<&VenueOrderId> {

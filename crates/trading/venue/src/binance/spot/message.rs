@@ -47,7 +47,7 @@ pub(super) struct OrderMessage {
     prevented_quantity: Option<LeanString>,
     status: LeanString,
     expiry_reason: Option<LeanString>,
-    /// Only in the answer to a query.
+    /// Only in an event, and in the answer to a query.
     #[serde(rename = "time")]
     pub(super) created_ms: Option<i64>,
     transact_time: Option<i64>,
@@ -127,6 +127,8 @@ pub(super) struct ExecutionReport {
     status: LeanString,
     #[serde(rename = "eR")]
     expiry_reason: Option<LeanString>,
+    #[serde(rename = "O")]
+    created_ms: Option<i64>,
     #[serde(rename = "T")]
     time: i64,
     #[serde(rename = "t")]
@@ -314,15 +316,18 @@ impl OrderMessage {
     /// if no Tenure cluster placed it.
     pub(super) fn report(&self, account: &AccountId, fact: Fact) -> Result<Report, InvalidMessage> {
         let venue_order_id = self.venue_order_id()?;
-        let (order, client_id) = match self.client_order_id() {
-            Some(client) => (OrderName::Client(client), None),
-            None => (OrderName::Venue(venue_order_id.clone()), self.client_id().parse().ok()),
+        let (order, client_id, created_ms) = match self.client_order_id() {
+            Some(client) => (OrderName::Client(client), None, None),
+            None => {
+                (OrderName::Venue(venue_order_id.clone()), self.client_id().parse().ok(), self.created_ms)
+            }
         };
         Ok(Report {
             account: account.clone(),
             symbol: parse::<Symbol>(&self.symbol)?,
             order,
             client_id,
+            created_ms,
             by: ReportSource::Venue,
             venue_ms: self.transact_time.or(self.update_time),
             venue_order_id: Some(venue_order_id),
@@ -419,7 +424,7 @@ impl ExecutionReport {
             prevented_quantity: self.prevented_quantity,
             status: self.status,
             expiry_reason: self.expiry_reason,
-            created_ms: None,
+            created_ms: self.created_ms,
             transact_time: Some(self.time),
             update_time: None,
             fills: Vec::new(),

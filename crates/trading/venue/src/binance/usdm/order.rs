@@ -282,6 +282,7 @@ pub(super) fn report(
         symbol,
         order,
         client_id,
+        created_ms: None,
         by: ReportSource::Venue,
         venue_ms: None,
         venue_order_id: Some(id),
