@@ -12,11 +12,8 @@ use domain::trading::journal::Entry;
 use domain::trading::journal::spans::{Span, Spans};
 use domain::{AccountId, HistoryEvent, HistoryRecord, Serial, State};
 
-use super::{Archive, ArchiveError, Records};
+use super::{Archive, ArchiveError, JournalRecord, Records};
 use crate::limits::{JOURNAL_FILES_CACHED_MAX, JOURNAL_SPANS_CACHED_MAX};
-
-/// The entries of one command, and the serial of their record.
-pub(super) type JournalRecord = (Serial, Arc<[Entry]>);
 
 /// The extent of the journal at one moment of the state.
 #[derive(Clone, Debug)]

@@ -35,6 +35,7 @@ use domain::orders::filter::Filter;
 use domain::orders::status::Status;
 use domain::orders::table::Row;
 use domain::orders::tombstone::StrategyKey;
+use domain::trading::journal::Entry;
 use domain::trading::journal::spans::Span;
 use domain::{HistoryEvent, HistoryRecord, SealedHistory, Serial, State};
 use parking_lot::Mutex;
@@ -49,6 +50,9 @@ use writer::Unwritten;
 
 /// The records of a file that was sealed here. The writer, the indexer and queries share them.
 type Records = Arc<Vec<HistoryRecord>>;
+
+/// The journal entries of one command, and the serial of their record.
+type JournalRecord = (Serial, Arc<[Entry]>);
 
 /// The reason why this node cannot answer a query of its history.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -111,7 +115,7 @@ pub struct Archive {
     /// older day.
     journal_spans: Mutex<BTreeMap<u64, Option<Span>>>,
     /// The entries of the newest files among those that were read.
-    newest_journals: Mutex<BTreeMap<u64, Arc<[journal::JournalRecord]>>>,
+    newest_journals: Mutex<BTreeMap<u64, Arc<[JournalRecord]>>>,
     /// Signals that there may be a file to index.
     wake_indexer: Notify,
     /// Signals that a file is damaged and must be fetched again.
