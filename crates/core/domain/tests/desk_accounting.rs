@@ -8,12 +8,12 @@
 //! | `empty SCOPE [NAME] [keep_stops\|flatten]`, `stage SCOPE [NAME] STAGE` | engages a kill switch that cancels, records its stage |
 //! | `acknowledge` | accepts that `mm` has lost its stop in BTCUSDT |
 //! | `day N` | sets the trading day as an operator |
-//! | `show positions\|cover\|balances\|cancels\|orphans\|problems\|day` | prints the records |
+//! | `show positions\|cover\|balances\|cancels\|repetitions\|orphans\|problems\|day` | prints the records |
 
-use domain::desk::books;
 use domain::desk::protection::{Cover, LostStop};
 use domain::desk::status::{self, RiskProblem, Stranded};
-use domain::orders::PositionSide;
+use domain::desk::{books, requests};
+use domain::orders::{PositionSide, TermAndTime};
 use domain::trading::balance::{BalanceEntry, Difference, Transfer};
 use domain::trading::command::{Adjustment, TradingAction};
 use domain::trading::mass_cancel::Stage;
@@ -130,6 +130,14 @@ pub(crate) fn show(state: &State, what: &str, wall_ms: i64) -> Result<Vec<String
         "orphans" => {
             let orphans = state.orders().iter().filter(|order| books::is_orphaned(state.desk(), order));
             lines.extend(orphans.map(|order| format!("order {}", order.id)));
+        }
+        "repetitions" => {
+            let present = TermAndTime { term: 1, now: state.now() };
+            for order in state.orders().pending(&name("main")).filter(|it| state.desk().has_firm_cancel(it)) {
+                let repetition = requests::cancel_repetition(state.desk(), order, present);
+                let is_repeated = repetition != requests::CancelRepetition::Deferred;
+                lines.push(format!("the cancel of {} is repeated: {is_repeated}", order.id));
+            }
         }
         "cancels" => {
             for (subject, mass_cancel) in &state.trading().switches.mass_cancels {

@@ -226,9 +226,9 @@ scripts! { Script, "tests/desk_log",
     restored_gain_stays_in_its_day
     restored_loss_counts_for_candidates
     restored_loss_outlasts_holdings
-    restored_sale_hides_no_low
     restored_position_lacks_stop
     restored_purchase_can_be_sold
+    restored_sale_hides_no_low
     restored_stop_comes_first
     restored_stop_covers_part
     restored_stop_gives_way

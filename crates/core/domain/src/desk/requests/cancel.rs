@@ -22,7 +22,7 @@ use crate::orders::table::Row;
 use crate::orders::{Order, OrderId, OrderRequest, Reason, Status, TermAndTime};
 use crate::trading::protection::StopEnd;
 use crate::trading::{CheckContext, CheckedCancel};
-use crate::{Answer, Refusal};
+use crate::{Answer, Refusal, level};
 
 /// Decision about the cancel of an order that is still open.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -149,6 +149,10 @@ pub fn cancel_repetition(desk: DeskView<'_>, order: &Order, present: TermAndTime
         return CancelRepetition::Unconditional;
     }
 
+    if awaits_own_replacement(desk, order) {
+        return CancelRepetition::Deferred;
+    }
+
     // A restored stop has no strategy, so any lease on its account can be the one.
     let wall_ms = desk.clock.wall_ms().unwrap_or_default();
     for strategy in desk.trading.configuration.strategies() {
@@ -160,6 +164,16 @@ pub fn cancel_repetition(desk: DeskView<'_>, order: &Order, present: TermAndTime
         }
     }
     CancelRepetition::Deferred
+}
+
+/// Returns whether the cancel of a stop is part of a replacement that the venue has not shown. Only the node
+/// that has sent the cancel would send the new order, so a repetition could only take the stop away.
+fn awaits_own_replacement(desk: DeskView<'_>, stop: &Order) -> bool {
+    // A replacement and its cancel are authorised under one serial.
+    let mut replacements = stop.cancels.iter().filter_map(|cancel| desk.orders.get(OrderId(*cancel)));
+    desk.clock.level >= level::STOPS_OUTLAST_REPLACEMENTS
+        && replacements
+            .any(|replacement| replacement.end_at_venue().is_none() && !replacement.venue.is_alive())
 }
 
 /// Takes back the cancels of the stops among the open orders of a released mass cancel. The other cancels
