@@ -7,6 +7,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use domain::desk::books;
 use domain::limits::TRADES_PER_REPORT_MAX;
 use domain::orders::id::OrderId;
 use domain::orders::identity::SeenTrade;
@@ -187,7 +188,7 @@ impl Reconciler<'_> {
         // An order that is known only by its trades is looked up next. Without the name under which it was
         // placed, its trades might count twice: for an external order, and for an order of the cluster.
         let unlisted = self.unlisted_by_id(symbol, Order::venue_order_id);
-        let known: BTreeMap<&VenueOrderId, OrderId> = by_order
+        let mut known: BTreeMap<&VenueOrderId, OrderId> = by_order
             .iter()
             .filter_map(|(id, trades)| Some((id, self.only_order_of(symbol, id, trades)?)))
             .collect();
@@ -195,6 +196,7 @@ impl Reconciler<'_> {
         let wanted = unknown.chain(unlisted.keys()).cloned().collect();
         let found = self.look_up(symbol, wanted).await?;
         let status_of = |id| found.get(id).and_then(|reports| reports.first());
+        known.retain(|id, order| status_of(*id).is_none_or(|status| !self.is_about_another(status, *order)));
 
         // Trades are reported under the log's id of their order, or else under the name that the lookup has
         // found. Under the exchange's id, an order that was archived during this read would count twice.
@@ -284,6 +286,14 @@ impl Reconciler<'_> {
             })
         });
         (!is_contradicted).then_some(only.id)
+    }
+
+    /// Returns whether a status shows that the exchange has given the id of an order in memory to a later
+    /// one.
+    fn is_about_another(&self, status: &Report, order: OrderId) -> bool {
+        let state = self.state();
+        let reported = books::find_reported(state.desk(), status).map(|reported| reported.id);
+        state.orders().get(order).is_some() && reported != Some(order)
     }
 
     /// Queries the status of these orders. One query may answer only some of them.

@@ -169,6 +169,22 @@ async fn old_order_gets_no_trade_after_reset() {
     }
 }
 
+/// A new leader reads the trade before its order, and only that shows when it was created.
+#[tokio::test(start_paused = true)]
+async fn forgotten_order_gets_no_trade_after_reset() {
+    let mut harness = Harness::with_slow_heartbeat(json!({}), 5).await;
+    harness.place_resting_in(SYMBOL).await;
+    sleep(Duration::from_secs(20)).await;
+
+    harness.call_simulator("POST", "/wipe", json!({"restart_ids": true})).await;
+    harness.lose_events().await;
+    harness.fill_by_hand("BUY", "0.1").await;
+    harness.kill_leader().await;
+    harness.run_verification().await;
+
+    assert_eq!(harness.quantities_by_holder().await, [(Holder::ByHand, parse("0.0999"))]);
+}
+
 /// A correction opens a position at its own price, which is not that of the strategy's position.
 #[tokio::test(start_paused = true)]
 async fn adjustment_makes_no_profit() {
