@@ -66,6 +66,12 @@ fn ensure_reached(order: &View, waiting: &Waiting) -> Result<()> {
         return Err(Failure::new(Exit::Error, status, message, &next).into());
     }
 
+    if *status == Some("DENIED") {
+        let why = reason.as_deref().unwrap_or("it was withdrawn");
+        let message = format!("order {order_id} was not sent to its venue: {why}");
+        return Err(Failure::new(Exit::Refused, "DENIED", message, &next).into());
+    }
+
     let Some(lacking) = lacking(order, waiting.wait) else { return Ok(()) };
     let message =
         format!("timeout: order {order_id} is committed, but {lacking} within {:?}", waiting.wait_timeout);
