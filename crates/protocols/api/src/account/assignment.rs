@@ -1,11 +1,9 @@
 //! `journal assign`: parses the request, and finds the trades that it would move.
 
-use std::collections::BTreeSet;
-
 use domain::orders::OrderId;
 use domain::trading::journal::command::Assignment;
 use domain::trading::{Holder, Market, PositionKey, Total, Trading, Unassigned};
-use domain::{AccountId, Serial, State, StrategyId};
+use domain::{AccountId, State, StrategyId};
 use tonic::Status;
 use wire::v1;
 
@@ -36,17 +34,13 @@ pub(super) fn parse(request: &v1::AssignRequest) -> Result<(AccountId, Assignmen
     Ok((account, Assignment { symbol, position_side, from, to, selection: None }))
 }
 
-/// Returns the orders whose trades a request gives; none if it gives all.
-pub(super) fn orders_of(request: &v1::AssignRequest) -> BTreeSet<OrderId> {
-    request.order_ids.iter().map(|id| OrderId(Serial(*id))).collect()
-}
-
-/// Returns the trades that an assignment would move, or the reason against it.
+/// Returns the trades that an assignment would move, or the reason against it. `without_trades` is a
+/// named order that has none.
 pub(super) fn preview(
     state: &State,
     account: &AccountId,
     assignment: &Assignment,
-    orders: &BTreeSet<OrderId>,
+    without_trades: Option<OrderId>,
 ) -> Result<v1::AssignResponse, Status> {
     let books = books_of(state, account)?;
     let Assignment { symbol, position_side, to, selection, .. } = assignment;
@@ -54,6 +48,11 @@ pub(super) fn preview(
     let instrument =
         trading.configuration.instrument_of(account, symbol).ok_or_else(|| unknown("symbol", symbol))?;
     trading.configuration.strategy(to).ok_or_else(|| unknown("strategy", to))?;
+    if !trading.configuration.candidates(account, symbol).any(|candidate| candidate == to) {
+        return Err(
+            Reason::NotPermitted.status(format!("strategy {to} may not trade {symbol} on account {account}"))
+        );
+    }
 
     if !trading.configuration.account(account).is_some_and(|it| it.has_position_side(*position_side)) {
         return Err(
@@ -66,10 +65,8 @@ pub(super) fn preview(
         return Err(nothing_to_assign(assignment));
     }
 
-    let selected = selection.iter().flat_map(|selection| &selection.trades);
-    let found = BTreeSet::from_iter(selected.filter_map(|trade| trade.order));
-    if let Some(order) = orders.difference(&found).next() {
-        return Err(without_trades(assignment, *order));
+    if let Some(order) = without_trades {
+        return Err(nothing_of_order(assignment, order));
     }
 
     let sums = trading.profits.sums.get(&source);
@@ -123,7 +120,7 @@ fn nothing_to_assign(assignment: &Assignment) -> Status {
     ))
 }
 
-fn without_trades(assignment: &Assignment, order: OrderId) -> Status {
+fn nothing_of_order(assignment: &Assignment, order: OrderId) -> Status {
     let name = position::name(&assignment.symbol, assignment.position_side);
     Reason::Refused.status(format!(
         "order {order} has none of the {} in {name} that are still unassigned; see tenure journal export",

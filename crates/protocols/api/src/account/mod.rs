@@ -8,12 +8,9 @@
 //!
 //! An answer of an unexpected kind is that of an earlier request under the same `request_id`.
 
-use std::collections::BTreeSet;
-
 use access::ReadScope;
 use consensus::Replica;
 use consensus::archive::JournalExtent;
-use domain::orders::OrderId;
 use domain::trading::command::{TradingAction, TradingAnswer};
 use domain::trading::journal::command::Selection;
 use domain::trading::journal::{Books, JournalAction};
@@ -23,7 +20,7 @@ use tonic::{Request, Response, Status};
 use wire::Method;
 use wire::v1::{self, account_service_server::AccountService};
 
-use self::selection::OrderEntries;
+use self::selection::{Search, Selected};
 use crate::call::{has_applied, propose_trading, read_state, reused_request_id};
 use crate::cluster::WallClock;
 use crate::faults::RequestErrors;
@@ -70,12 +67,9 @@ impl Accounts {
     }
 
     /// Reads the trades that these orders have in a position.
-    async fn select(&self, position: PositionKey, orders: &BTreeSet<OrderId>) -> Result<Selection, Status> {
-        let plan = |state: &State, _| {
-            Ok((OrderEntries::new(state, position, orders.clone()), JournalExtent::of(state)))
-        };
-        let (_, (entries, extent)) = self.read(plan).await?;
-        entries.read(self.replica.archive(), &extent).await
+    async fn select(&self, position: PositionKey, order_ids: &[u64]) -> Result<Selected, Status> {
+        let (_, search) = self.read(|state, _| Ok(Search::new(state, position, order_ids))).await?;
+        search.run(&self.replica).await
     }
 
     /// Returns the audit record of a change. Refuses a change without a reason.
@@ -328,14 +322,16 @@ impl AccountService for Accounts {
         let id = WriteId::of(Method::AccountAssign, &request);
         let request = request.into_inner();
         let (account, mut assignment) = assignment::parse(&request)?;
-        let orders = assignment::orders_of(&request);
-        if !orders.is_empty() {
-            assignment.selection =
-                Some(self.select(assignment::source_of(&account, &assignment), &orders).await?);
+        let mut without_trades = None;
+        if !request.order_ids.is_empty() {
+            let selected =
+                self.select(assignment::source_of(&account, &assignment), &request.order_ids).await?;
+            (assignment.selection, without_trades) = (Some(selected.selection), selected.without_trades);
         }
 
-        let (header, preview) =
-            self.read(|state, _| Ok(assignment::preview(state, &account, &assignment, &orders))).await?;
+        let (header, preview) = self
+            .read(|state, _| Ok(assignment::preview(state, &account, &assignment, without_trades)))
+            .await?;
         if request.dry_run {
             return Ok(Response::new(v1::AssignResponse { header, ..preview? }));
         }

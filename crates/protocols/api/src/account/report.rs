@@ -139,17 +139,8 @@ fn closed_restored_trades(books: &Books) -> impl Iterator<Item = v1::Discrepancy
     let is_closed = |key: &&PositionKey| key.holder == Holder::Restored && !books.lots.contains_key(*key);
     books.unassigned.keys().filter(is_closed).map(|key| {
         let symbol = position::name(&key.symbol, key.position_side);
-        line(
-            "restored_trades",
-            format!(
-                "the profit of trades in {symbol} from after the backup belongs to no strategy; if several bots \
-                 have made them, give each its own with --orders"
-            ),
-            &format!(
-                "tenure journal assign {} --from restored --strategy S --reason WHY",
-                position::options(key)
-            ),
-        )
+        let what = format!("the profit of trades in {symbol} from after the backup belongs to no strategy");
+        line("restored_trades", what, &way_to_split(key))
     })
 }
 
@@ -262,7 +253,19 @@ fn way_to_assign(trading: &Trading, key: &PositionKey, from: &str) -> String {
     if !is_in_desk || assignment::is_sale_of_holdings(trading, key, trading.quantity(key), strategies) {
         return format!("{adjust} --reason WHY");
     }
+
+    // An adjustment would give every bot the average price of all, and so hide the loss of one.
+    let books = trading.journal.books.get(&key.account);
+    if key.holder == Holder::Restored && books.is_some_and(|books| books.unassigned.contains_key(key)) {
+        return way_to_split(key);
+    }
     format!("{adjust} [--strategy S] --reason WHY")
+}
+
+/// Returns the command that gives each bot its own restored trades.
+fn way_to_split(key: &PositionKey) -> String {
+    let options = position::options(key);
+    format!("tenure journal assign {options} --from restored --strategy S [--orders IDS] --reason WHY")
 }
 
 fn line(code: &str, what: String, next: &str) -> v1::Discrepancy {

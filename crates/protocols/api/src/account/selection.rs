@@ -1,51 +1,78 @@
 //! Finds the trades of the orders that an assignment names.
+//!
+//! A restored order has a new id, but the log of its bot has the one from before the restore. Either names
+//! it.
 
-use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::collections::{BTreeMap, BTreeSet};
 
-use consensus::Archive;
-use consensus::archive::{JournalExtent, JournalReader, Place};
+use consensus::Replica;
+use consensus::archive::{HistoryExtent, JournalExtent, JournalReader, Place};
 use domain::limits::ASSIGNED_TRADES_MAX;
 use domain::orders::OrderId;
-use domain::trading::PositionKey;
 use domain::trading::journal::command::Selection;
 use domain::trading::journal::comparison::standing_trades;
 use domain::trading::journal::spans::Span;
 use domain::trading::journal::{Entry, Kind, Movement, Trade};
+use domain::trading::{Holder, PositionKey};
 use domain::{Serial, State};
 use tonic::Status;
 
 use crate::refusal::{Reason, from_archive};
 
-/// The entries that some orders have in one position.
-pub(super) struct OrderEntries {
-    position: PositionKey,
-    orders: BTreeSet<OrderId>,
+/// The search for the trades that some orders have in a position, at one moment of the state.
+pub(super) struct Search {
+    named: BTreeSet<OrderId>,
     read_at: Serial,
-    first_file: u64,
-    found: Vec<Trade>,
+    extent: JournalExtent,
+    entries: PositionEntries,
 }
 
-impl OrderEntries {
-    pub(super) fn new(state: &State, position: PositionKey, orders: BTreeSet<OrderId>) -> Self {
+pub(super) struct Selected {
+    pub(super) selection: Selection,
+    /// A named order of which the position has no trade.
+    pub(super) without_trades: Option<OrderId>,
+}
+
+/// The entries that each order has in a position.
+struct PositionEntries {
+    position: PositionKey,
+    first_file: u64,
+    by_order: BTreeMap<OrderId, Vec<Trade>>,
+}
+
+impl Search {
+    pub(super) fn new(state: &State, position: PositionKey, order_ids: &[u64]) -> Self {
+        let named = BTreeSet::from_iter(order_ids.iter().map(|id| OrderId(Serial(*id))));
+
         // The id of an order is a serial, and no entry is booked before its order exists.
-        let oldest = orders.first().map(|order| order.0);
+        let oldest = named.first().map(|order| order.0);
         let earlier = state.history().sealed().iter().rfind(|file| Some(file.last) < oldest);
         let first_file = earlier.map_or(1, |file| file.number + 1);
-        Self { position, orders, read_at: state.serial(), first_file, found: Vec::new() }
+
+        let entries = PositionEntries { position, first_file, by_order: BTreeMap::new() };
+        Self { named, read_at: state.serial(), extent: JournalExtent::of(state), entries }
     }
 
-    /// Returns the trades that the position still has of these orders.
-    pub(super) async fn read(
-        self,
-        archive: &Arc<Archive>,
-        extent: &JournalExtent,
-    ) -> Result<Selection, Status> {
-        let Self { read_at, found, .. } =
-            archive.read_journal(extent, self).await.map_err(|error| from_archive(&error))?;
+    pub(super) async fn run(self, replica: &Replica) -> Result<Selected, Status> {
+        let Self { mut named, read_at, extent, entries } = self;
+        let read = replica.archive().read_journal(&extent, entries).await;
+        let PositionEntries { position, by_order, .. } = read.map_err(|error| from_archive(&error))?;
 
-        let mut trades = Vec::from_iter(standing_trades(&found).into_values().flatten().cloned());
-        trades.sort_by_key(|trade| trade.venue_ms);
+        let mut trades = Vec::new();
+        for (order, entries) in &by_order {
+            let standing = Vec::from_iter(standing_trades(entries).into_values().flatten().cloned());
+            if standing.is_empty() || named.is_empty() {
+                continue;
+            }
+
+            let is_restored = position.holder == Holder::Restored;
+            let former = if is_restored { former_id(replica, *order).await? } else { None };
+            let ids = [Some(*order), former].into_iter().flatten();
+            if ids.filter(|id| named.remove(id)).count() > 0 {
+                trades.extend(standing);
+            }
+        }
+
         if trades.len() > ASSIGNED_TRADES_MAX {
             return Err(Reason::Invalid.status(format!(
                 "order_ids: these orders have {} trades, and one assignment takes at most \
@@ -53,11 +80,27 @@ impl OrderEntries {
                 trades.len()
             )));
         }
-        Ok(Selection { read_at, trades })
+
+        trades.sort_by_key(|trade| trade.venue_ms);
+        Ok(Selected { selection: Selection { read_at, trades }, without_trades: named.pop_first() })
     }
 }
 
-impl JournalReader for OrderEntries {
+/// Returns the id that a restored order had in the lost cluster.
+async fn former_id(replica: &Replica, id: OrderId) -> Result<Option<OrderId>, Status> {
+    let extent = {
+        let state = replica.local();
+        if let Some(order) = state.orders().get(id) {
+            return Ok(order.restored_id().map(|former| former.order));
+        }
+        HistoryExtent::of(&state)
+    };
+
+    let archived = replica.archive().find(&extent, id).await.map_err(|error| from_archive(&error))?;
+    Ok(archived.and_then(|order| order.restored_id()).map(|former| former.order))
+}
+
+impl JournalReader for PositionEntries {
     fn needs(&self, file: u64, _: Span) -> bool {
         file >= self.first_file
     }
@@ -68,13 +111,13 @@ impl JournalReader for OrderEntries {
         }
 
         match &entry.movement {
-            Movement::Trade(booked)
-                if booked.trade.order.is_some_and(|order| self.orders.contains(&order)) =>
-            {
-                self.found.push(booked.trade.clone());
+            Movement::Trade(booked) => {
+                if let Some(order) = booked.trade.order {
+                    self.by_order.entry(order).or_default().push(booked.trade.clone());
+                }
             }
             // The position has moved by its sums, so the trades before that must not move again.
-            Movement::Position(change) if change.kind != Kind::Suspense => self.found.clear(),
+            Movement::Position(change) if change.kind != Kind::Suspense => self.by_order.clear(),
             _ => {}
         }
     }

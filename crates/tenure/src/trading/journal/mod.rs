@@ -151,7 +151,7 @@ async fn assign(client: &Client, arguments: Assign, format: Format) -> Result<()
         client.call(call).await.map(Assigned::from)
     };
     let describe = |Assigned { quantity, profit, quote }: &Assigned| {
-        format!("a position of {quantity} in {symbol} and a profit of {profit} {quote}")
+        format!("trades in {symbol} with an open quantity of {quantity} and a profit of {profit} {quote}")
     };
 
     if dry_run {
