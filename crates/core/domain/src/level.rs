@@ -244,8 +244,8 @@ pub const SUCCESSORS_ARE_CONFIRMED: FeatureLevel = FeatureLevel(8);
 /// From this level on, a stop that a flatten has lifted is lost if neither a sale nor a stop follows in time.
 pub const LIFTED_STOPS_GET_LOST: FeatureLevel = FeatureLevel(8);
 
-/// From this level on, a stop that a position depends on stays if the order that was to replace it fails, and
-/// an acknowledgement does not cover the loss of a stop that still rested then.
+/// From this level on, a stop that a position depends on stays if the order that was to replace it fails. Its
+/// loss is a problem if that order stays unknown, or if it still rested at an acknowledgement.
 pub const STOPS_OUTLAST_REPLACEMENTS: FeatureLevel = FeatureLevel(8);
 
 impl Default for FeatureLevel {

@@ -248,3 +248,7 @@ pub const UNRESOLVED_COUNT_MAX: usize = 1_000;
 /// Time after which a stop that the cluster has canceled for a sale counts as lost, if its position remains.
 /// A sale takes a fraction of it, and the problem must show within 10 s.
 pub const LIFTED_MS_MAX: u64 = 5_000;
+
+/// Time after which a stop that its bot has canceled counts as lost, if the venue has not shown the order
+/// that was to follow it. The problem must show within 10 s.
+pub const SUCCESSOR_MS_MAX: u64 = 5_000;

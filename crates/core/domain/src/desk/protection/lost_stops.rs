@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use super::{Counted, PositionStops, position_stops};
 use crate::desk::DeskView;
 use crate::level;
-use crate::limits::{CLOSING_FILL_DELAY_MS_MAX, LIFTED_MS_MAX, UNCOVERED_MS_MAX};
+use crate::limits::{CLOSING_FILL_DELAY_MS_MAX, LIFTED_MS_MAX, SUCCESSOR_MS_MAX, UNCOVERED_MS_MAX};
 use crate::orders::{Order, OrderId, StopKind};
 use crate::trading::protection::{EndedStop, StopEnd};
 use crate::trading::{Holder, PositionKey};
@@ -71,6 +71,13 @@ pub(crate) fn lost_stop(desk: DeskView<'_>, key: &PositionKey) -> Option<LostSto
         return Some(LostStop::Ended(order, end));
     }
 
+    if let Some(ended) = watch.and_then(|watch| watch.ended_stop)
+        && ended.end == StopEnd::ByBot
+        && has_overdue_successor(desk, key, ended.order)
+    {
+        return Some(LostStop::Ended(ended.order, StopEnd::NotReplaced));
+    }
+
     if let Some(stop) = stops.of_kind(StopKind::StopLoss).find(|stop| is_lost_to_market(desk, key, stop)) {
         return Some(LostStop::Passed(stop.id));
     }
@@ -86,6 +93,23 @@ pub(crate) fn lost_stop(desk: DeskView<'_>, key: &PositionKey) -> Option<LostSto
 
     let is_overdue = watch?.uncovered_since?.plus_ms(UNCOVERED_MS_MAX) <= desk.clock.now;
     (is_overdue && acknowledged.is_none()).then_some(LostStop::Missing)
+}
+
+/// Returns whether a stop is gone, and the venue has not shown its bot's next stop or exit in time. If the
+/// leader has failed between the two, the proof that the second was never placed comes far too late.
+fn has_overdue_successor(desk: DeskView<'_>, key: &PositionKey, stop: OrderId) -> bool {
+    let is_gone = desk.orders.get(stop).is_none_or(|stop| stop.end_at_venue().is_some());
+    if desk.clock.level < level::STOPS_OUTLAST_REPLACEMENTS || !is_gone {
+        return false;
+    }
+
+    let side = desk.risk().closing_side(key);
+    desk.orders.open_in(&key.account, &key.symbol).into_iter().any(|order| {
+        let is_successor = order.id > stop && order.position_key() == *key && order.side() == Some(side);
+        let is_overdue =
+            order.authorization.is_some_and(|it| it.at.plus_ms(SUCCESSOR_MS_MAX) <= desk.clock.now);
+        is_successor && is_overdue && !order.venue.is_alive()
+    })
 }
 
 /// Returns a stop that the cluster has lifted for a sale, if the position has outlasted it for too long.
