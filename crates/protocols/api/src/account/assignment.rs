@@ -1,5 +1,7 @@
 //! `journal assign`: parses the request, and finds the trades that it would move.
 
+use std::collections::BTreeSet;
+
 use domain::orders::OrderId;
 use domain::trading::journal::command::Assignment;
 use domain::trading::{Holder, Market, PositionKey, Total, Trading, Unassigned};
@@ -34,13 +36,13 @@ pub(super) fn parse(request: &v1::AssignRequest) -> Result<(AccountId, Assignmen
     Ok((account, Assignment { symbol, position_side, from, to, selection: None }))
 }
 
-/// Returns the trades that an assignment would move, or the reason against it. `without_trades` is a
-/// named order that has none.
+/// Returns the trades that an assignment would move, or the reason against it. `without_trades` are
+/// the named orders that have none.
 pub(super) fn preview(
     state: &State,
     account: &AccountId,
     assignment: &Assignment,
-    without_trades: Option<OrderId>,
+    without_trades: &BTreeSet<OrderId>,
 ) -> Result<v1::AssignResponse, Status> {
     let books = books_of(state, account)?;
     let Assignment { symbol, position_side, to, selection, .. } = assignment;
@@ -65,8 +67,8 @@ pub(super) fn preview(
         return Err(nothing_to_assign(assignment));
     }
 
-    if let Some(order) = without_trades {
-        return Err(nothing_of_order(assignment, order));
+    if !without_trades.is_empty() {
+        return Err(nothing_of_orders(assignment, without_trades));
     }
 
     let sums = trading.profits.sums.get(&source);
@@ -120,10 +122,12 @@ fn nothing_to_assign(assignment: &Assignment) -> Status {
     ))
 }
 
-fn nothing_of_order(assignment: &Assignment, order: OrderId) -> Status {
+fn nothing_of_orders(assignment: &Assignment, orders: &BTreeSet<OrderId>) -> Status {
     let name = position::name(&assignment.symbol, assignment.position_side);
+    let orders = Vec::from_iter(orders.iter().map(ToString::to_string)).join(", ");
     Reason::Refused.status(format!(
-        "order {order} has none of the {} in {name} that are still unassigned; see tenure journal export",
+        "nothing was assigned, because these orders have none of the {} in {name} that are still unassigned: \
+         {orders}; leave them out, and try again",
         origin(assignment)
     ))
 }

@@ -8,6 +8,8 @@
 //!
 //! An answer of an unexpected kind is that of an earlier request under the same `request_id`.
 
+use std::collections::BTreeSet;
+
 use access::ReadScope;
 use consensus::Replica;
 use consensus::archive::JournalExtent;
@@ -322,7 +324,7 @@ impl AccountService for Accounts {
         let id = WriteId::of(Method::AccountAssign, &request);
         let request = request.into_inner();
         let (account, mut assignment) = assignment::parse(&request)?;
-        let mut without_trades = None;
+        let mut without_trades = BTreeSet::new();
         if !request.order_ids.is_empty() {
             let selected =
                 self.select(assignment::source_of(&account, &assignment), &request.order_ids).await?;
@@ -330,7 +332,7 @@ impl AccountService for Accounts {
         }
 
         let (header, preview) = self
-            .read(|state, _| Ok(assignment::preview(state, &account, &assignment, without_trades)))
+            .read(|state, _| Ok(assignment::preview(state, &account, &assignment, &without_trades)))
             .await?;
         if request.dry_run {
             return Ok(Response::new(v1::AssignResponse { header, ..preview? }));

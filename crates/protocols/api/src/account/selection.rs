@@ -29,8 +29,8 @@ pub(super) struct Search {
 
 pub(super) struct Selected {
     pub(super) selection: Selection,
-    /// A named order of which the position has no trade.
-    pub(super) without_trades: Option<OrderId>,
+    /// The named orders of which the position has no trade.
+    pub(super) without_trades: BTreeSet<OrderId>,
 }
 
 /// The entries that each order has in a position.
@@ -82,7 +82,7 @@ impl Search {
         }
 
         trades.sort_by_key(|trade| trade.venue_ms);
-        Ok(Selected { selection: Selection { read_at, trades }, without_trades: named.pop_first() })
+        Ok(Selected { selection: Selection { read_at, trades }, without_trades: named })
     }
 }
 
