@@ -71,8 +71,7 @@ impl Repository {
         let path = format!("{id}/{}", history_name(number));
         let bytes = self.read(&path)?;
         let (head, records) = History::decode(&self.disk.locate(&path), &bytes)?;
-        let records: Result<_, _> =
-            records.iter().map(|record| wire::decode_history_record(record)).collect();
+        let records = wire::decode_history_file(&records);
         let records = records.map_err(|error| self.damaged_history(id, number, &error.to_string()))?;
         Ok(Decoded { head, bytes, records })
     }

@@ -194,9 +194,9 @@ pub const ARCHIVE_FILES_AFTER_MAX: usize = 16;
 /// makes the next export of an old day read each of its files once more.
 pub const JOURNAL_SPANS_CACHED_MAX: usize = 4096;
 
-/// Number of the newest history files whose journal entries stay in memory once they were read. That is about
-/// 30,000 fills. If a quarter of an hour has more, the verification reads the others once for each symbol.
-pub const JOURNAL_FILES_CACHED_MAX: usize = 16;
+/// Number of journal entries in the newest history files that stay in memory once they were read. If a
+/// quarter of an hour has more fills, the verification reads the others once for each symbol.
+pub const JOURNAL_ENTRIES_CACHED_MAX: usize = 32_768;
 
 /// Orders that are read to find the one for a key: orders that were denied under the key came before it.
 pub const ARCHIVE_KEY_ORDERS_MAX: usize = 16;

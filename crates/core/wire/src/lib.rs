@@ -9,8 +9,8 @@
 //! [`fingerprint`] (the identity of its writes), [`switch`] (its words for switches), [`peer`] (the protocol
 //! between nodes), [`log`] (the storage format); then the conversions: `stored` (how they are declared),
 //! [`command`], [`outcome`] and their parts ([`key`], `value`, [`request_id`], [`record`], [`access`]); and
-//! the encodings of a log entry ([`payload`]), of the feature level that it needs ([`level`]), and of the
-//! state in a snapshot ([`image`]) and row by row ([`rows`]).
+//! the encodings of a log entry ([`payload`]), of the feature level that it needs ([`level`]), of the state
+//! in a snapshot ([`image`]) and row by row ([`rows`]), and of a [`history_file`].
 
 pub mod access;
 pub mod bot;
@@ -21,6 +21,7 @@ mod decisions;
 pub mod error;
 pub mod fingerprint;
 mod halts;
+pub mod history_file;
 pub mod image;
 pub mod key;
 mod lean_prost;
@@ -48,6 +49,7 @@ mod value;
 pub use error::DecodeError;
 pub use generated::tenure::log::v1 as log;
 pub use generated::tenure::peer::v1 as peer;
+pub use history_file::{decode_history_file, decode_journal, encode_history_file};
 pub use image::{StateDecoder, encode_state};
 pub use level::{required_level, required_level_of_command};
 pub use method::Method;

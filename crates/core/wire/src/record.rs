@@ -16,7 +16,7 @@ use crate::error::{decode_message, enum_of, required_field};
 use crate::stored::stored;
 use crate::{DecodeError, log};
 
-/// Encodes a record of a history file. `store` adds its length, and the checksum of the file.
+/// Encodes a record by itself, as a history file has its orders.
 pub fn encode_history_record(record: &HistoryRecord) -> Bytes {
     log::HistoryRecord::from(record).encode_to_vec().into()
 }

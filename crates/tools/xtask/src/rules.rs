@@ -194,7 +194,7 @@ const OURS: [(&str, &[&str]); 44] = [
 const THEIRS: [(&str, &[&str]); 13] = [
     ("openraft", &["consensus"]),
     ("sled", &["store"]),
-    ("zstd", &["store", "pinned-logs"]),
+    ("zstd", &["store", "wire", "pinned-logs"]),
     // Used on disk, and on every stream between peers.
     ("crc32c", &["store", "consensus", "fuzz"]),
     // Runs code of strangers: it must not leave the crate that sandboxes it.

@@ -106,7 +106,7 @@ fn write_blocks(disk: &FaultyDisk, path: &str, mut content: &[u8], block_bytes: 
 fn read_history(content: &[u8]) {
     let file = Bytes::from([content, &xxh3_128(content).to_le_bytes()].concat());
     let Ok((_, records)) = History::decode("history", &file) else { return };
-    let records: Vec<_> = records.iter().flat_map(|record| wire::decode_history_record(record)).collect();
+    let Ok(records) = wire::decode_history_file(&records) else { return };
     black_box(domain::history::chain(0, &records));
 }
 
@@ -114,7 +114,7 @@ fn seeds() -> Vec<Vec<u8>> {
     let commands = generated::commands(120);
     let mut seeds: Vec<_> = commands.chunks(3).enumerate().map(|(at, it)| repository(at, it)).collect();
     for records in generated::history_records(12).chunks(2) {
-        let records: Vec<Bytes> = records.iter().map(wire::encode_history_record).collect();
+        let records = wire::encode_history_file(records);
         let file = History::encode(1, 0, &records).expect("it is small");
         let first = History::places(1, &records).next().expect("two records").offset as usize;
         let mut history = vec![(FILE, b"1.hist".to_vec()), (RAW, file[..first - size_of::<u32>()].to_vec())];

@@ -213,7 +213,7 @@ impl Node {
 }
 
 fn history_file(sealed: &SealedHistory, records: &[HistoryRecord]) -> Bytes {
-    let records: Vec<Bytes> = records.iter().map(wire::encode_history_record).collect();
+    let records = wire::encode_history_file(records);
     History::encode(sealed.number, sealed.chain, &records).expect("it is small").into()
 }
 

@@ -136,10 +136,8 @@ impl Archive {
         // Binary search among the older files, by the serial of each one's first record.
         while low < high {
             let probe = low.midpoint(high) + 1;
-            let records = self.files.read(&self.describe_file(probe)?)?;
-            let first = records.first().map(|first| wire::decode_history_record(first)).transpose();
-            let first = first.map_err(|error| store::Error::Unfit { why: error.to_string() })?;
-            if first.is_some_and(|first| first.serial < serial) {
+            let records = self.read_records(&self.describe_file(probe)?)?;
+            if records.first().is_some_and(|first| first.serial < serial) {
                 low = probe;
             } else {
                 high = probe - 1;

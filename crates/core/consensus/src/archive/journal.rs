@@ -12,8 +12,8 @@ use domain::trading::journal::Entry;
 use domain::trading::journal::spans::{Span, Spans};
 use domain::{AccountId, HistoryEvent, HistoryRecord, Serial, State};
 
-use super::{Archive, ArchiveError, JournalRecord, Records};
-use crate::limits::{JOURNAL_FILES_CACHED_MAX, JOURNAL_SPANS_CACHED_MAX};
+use super::journal_cache::JournalRecord;
+use super::{Archive, ArchiveError};
 
 /// The extent of the journal at one moment of the state.
 #[derive(Clone, Debug)]
@@ -131,7 +131,7 @@ impl Archive {
         let archive = self.clone();
         let extent = extent.clone();
         let search = move || {
-            let is_lost = |file| archive.records_of(file).is_err();
+            let is_lost = |file| archive.journal_of(file).is_err();
             let mut lost: Option<Range<i64>> = None;
             for (first_file, span) in extent.spans.iter() {
                 let mut sealed = first_file..=span.last_file.min(extent.open_file - 1);
@@ -145,55 +145,31 @@ impl Archive {
         self.shared.environment.blocking("read journal", search).await.flatten()
     }
 
-    fn records_of(&self, file: u64) -> Result<Records, store::Error> {
-        // In a statement of its own, so that the lock is not held: apply needs it to seal a file.
-        let in_memory = self.progress.lock().in_memory(file);
-        if let Some(records) = in_memory {
-            return Ok(records);
-        }
-
-        self.write_sealed()?;
-        Ok(Arc::new(self.read_records(&self.describe_file(file)?)?))
-    }
-
     fn add_file_to(&self, file: u64, reader: &mut impl JournalReader) -> Result<(), store::Error> {
-        let known_span = self.journal_spans.lock().get(&file).copied();
-        if known_span.is_some_and(|span| span.is_none_or(|span| !reader.needs(file, span))) {
+        if self.journal_cache.lock().rules_out(file, |span| reader.needs(file, span)) {
             return Ok(());
         }
 
-        add_records(file, &self.journal_of(file)?, reader);
+        let cached = self.journal_cache.lock().records_of(file);
+        let records = match cached {
+            Some(records) => records,
+            None => self.journal_of(file).inspect(|records| self.journal_cache.lock().add(file, records))?,
+        };
+        add_records(file, &records, reader);
         Ok(())
     }
 
-    /// Returns the entries of a file. Those of the newest files stay in memory, because the verification
-    /// reads them once for each symbol.
     fn journal_of(&self, file: u64) -> Result<Arc<[JournalRecord]>, store::Error> {
-        let cached = self.newest_journals.lock().get(&file).cloned();
-        if let Some(records) = cached {
-            return Ok(records);
+        // In a statement of its own, so that the lock is not held: apply needs it to seal a file.
+        let in_memory = self.progress.lock().in_memory(file);
+        if let Some(records) = in_memory {
+            return Ok(records.iter().filter_map(entries_of).collect());
         }
 
-        let records: Arc<[JournalRecord]> = self.records_of(file)?.iter().filter_map(entries_of).collect();
-        self.note_span(file, &records);
-
-        let mut newest = self.newest_journals.lock();
-        newest.insert(file, records.clone());
-        if newest.len() > JOURNAL_FILES_CACHED_MAX {
-            newest.pop_first();
-        }
-        Ok(records)
-    }
-
-    fn note_span(&self, file: u64, records: &[JournalRecord]) {
-        let times = records.iter().flat_map(|(_, entries)| entries.iter()).map(Entry::at_ms);
-        let span = times.clone().min().zip(times.max());
-
-        let mut spans = self.journal_spans.lock();
-        if spans.len() >= JOURNAL_SPANS_CACHED_MAX {
-            spans.clear();
-        }
-        spans.insert(file, span.map(|(first_ms, last_ms)| Span { last_file: file, first_ms, last_ms }));
+        self.write_sealed()?;
+        let records = wire::decode_journal(&self.files.read(&self.describe_file(file)?)?);
+        let records = records.map_err(|error| store::Error::Unfit { why: error.to_string() })?;
+        Ok(records.iter().filter_map(entries_of).collect())
     }
 }
 

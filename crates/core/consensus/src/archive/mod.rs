@@ -9,7 +9,7 @@
 //!
 //! Modules in reading order: this one (queries); `terms` (what an order can be found by); `writer` (writes
 //! sealed files); `indexer` (keeps the index up to date); `audits` (operators' actions, which have no index);
-//! `journal` (its entries by time).
+//! `journal` (its entries by time) and `journal_cache`.
 //!
 //! An order's id is a serial (`id.0.0` is its number), and its `revision` is the serial of its last change.
 //! `ANY_TIME` stands in for the present, on which the status of a closed order does not depend.
@@ -20,6 +20,7 @@ mod audits;
 mod chain_check;
 mod indexer;
 mod journal;
+mod journal_cache;
 mod terms;
 mod writer;
 
@@ -35,8 +36,6 @@ use domain::orders::filter::Filter;
 use domain::orders::status::Status;
 use domain::orders::table::Row;
 use domain::orders::tombstone::StrategyKey;
-use domain::trading::journal::Entry;
-use domain::trading::journal::spans::Span;
 use domain::{HistoryEvent, HistoryRecord, SealedHistory, Serial, State};
 use parking_lot::Mutex;
 use store::{History, HistoryIndex, IndexHit, IndexQuery, SealedFile};
@@ -45,14 +44,12 @@ use tokio::sync::Notify;
 use crate::limits::{ARCHIVE_FILES_AFTER_MAX, ARCHIVE_KEY_ORDERS_MAX, ARCHIVE_PAGE_BYTES_MAX};
 use crate::shared::Shared;
 use indexer::{Progress, SearchSources};
-use terms::ANY_TIME;
+use journal_cache::JournalCache;
+use terms::{ANY_TIME, order_of};
 use writer::Unwritten;
 
 /// The records of a file that was sealed here. The writer, the indexer and queries share them.
 type Records = Arc<Vec<HistoryRecord>>;
-
-/// The journal entries of one command, and the serial of their record.
-type JournalRecord = (Serial, Arc<[Entry]>);
 
 /// The reason why this node cannot answer a query of its history.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -111,11 +108,7 @@ pub struct Archive {
     /// Without an index, a node answers no queries of its sealed history.
     index: Option<Arc<dyn HistoryIndex>>,
     progress: Mutex<Progress>,
-    /// The span of the journal in each file that was read lately. The state has one span for all files of an
-    /// older day.
-    journal_spans: Mutex<BTreeMap<u64, Option<Span>>>,
-    /// The entries of the newest files among those that were read.
-    newest_journals: Mutex<BTreeMap<u64, Arc<[JournalRecord]>>>,
+    journal_cache: Mutex<JournalCache>,
     /// Signals that there may be a file to index.
     wake_indexer: Notify,
     /// Signals that a file is damaged and must be fetched again.
@@ -155,8 +148,7 @@ impl Archive {
             unwritten: Unwritten::default(),
             index,
             progress: Mutex::default(),
-            journal_spans: Mutex::default(),
-            newest_journals: Mutex::default(),
+            journal_cache: Mutex::default(),
             wake_indexer: Notify::new(),
             damage,
         })
@@ -376,8 +368,8 @@ impl Archive {
     fn read_order(&self, hit: &IndexHit) -> Result<Row, store::Error> {
         let unfit = |why: String| store::Error::Unfit { why };
         let record = self.files.read_record(&self.describe_file(hit.place.file)?, &hit.place)?;
-        let order = terms::order(&record).map_err(|error| unfit(error.to_string()))?;
-        let order = order.filter(|order| order.id.0.0 == hit.id);
+        let record = wire::decode_history_record(&record).map_err(|error| unfit(error.to_string()))?;
+        let order = order_of(&record).filter(|order| order.id.0.0 == hit.id);
         order.ok_or_else(|| unfit(format!("order {} is not at {:?}", hit.id, hit.place)))
     }
 
@@ -389,9 +381,8 @@ impl Archive {
 
     /// Reads and decodes a whole history file.
     fn read_records(&self, sealed: &SealedFile) -> Result<Vec<HistoryRecord>, store::Error> {
-        let records = self.files.read(sealed)?;
-        let records = records.iter().map(|bytes| wire::decode_history_record(bytes));
-        records.collect::<Result<_, _>>().map_err(|error| store::Error::Unfit { why: error.to_string() })
+        let records = wire::decode_history_file(&self.files.read(sealed)?);
+        records.map_err(|error| store::Error::Unfit { why: error.to_string() })
     }
 }
 
@@ -497,11 +488,4 @@ fn changed_after(record: &HistoryRecord, after: Serial) -> bool {
 
 fn orders(records: &[HistoryRecord]) -> impl Iterator<Item = Row> {
     records.iter().filter_map(order_of)
-}
-
-fn order_of(record: &HistoryRecord) -> Option<Row> {
-    match &record.event {
-        HistoryEvent::Order(order) => Some(order.clone()),
-        HistoryEvent::Audit(_) | HistoryEvent::Journal(_) => None,
-    }
 }

@@ -12,7 +12,7 @@ use domain::orders::order::{Order, TermAndTime};
 use domain::orders::status::Status;
 use domain::orders::table::Row;
 use domain::orders::tombstone::StrategyKey;
-use domain::{HistoryEvent, LogTime};
+use domain::{HistoryEvent, HistoryRecord, LogTime};
 use store::{NO_TIME, RecordKeys, Term};
 
 const ACCOUNT: u8 = 1;
@@ -26,18 +26,18 @@ pub(super) const ANY_TIME: TermAndTime = TermAndTime { term: 0, now: LogTime::ZE
 
 /// Returns the order of each record in a history file; `None` for any other record.
 pub(super) fn orders(number: u64, records: &[Bytes]) -> Result<Vec<Option<Row>>, store::Error> {
-    records.iter().map(order).collect::<Result<_, _>>().map_err(|error| store::Error::Foreign {
+    let records = wire::decode_history_file(records).map_err(|error| store::Error::Foreign {
         file: format!("history file {number}"),
         why: error.to_string(),
-    })
+    })?;
+    Ok(records.iter().map(order_of).collect())
 }
 
-/// Returns the order in a record of a history file; `None` if the record is something else.
-pub(super) fn order(record: &Bytes) -> Result<Option<Row>, wire::DecodeError> {
-    Ok(match wire::decode_history_record(record)?.event {
-        HistoryEvent::Order(order) => Some(order),
+pub(super) fn order_of(record: &HistoryRecord) -> Option<Row> {
+    match &record.event {
+        HistoryEvent::Order(order) => Some(order.clone()),
         HistoryEvent::Audit(_) | HistoryEvent::Journal(_) => None,
-    })
+    }
 }
 
 /// Returns the id, the time and the terms under which the index finds an order.

@@ -13,7 +13,6 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use bytes::Bytes;
 use domain::{HistoryRecord, SealedHistory};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
@@ -95,8 +94,7 @@ impl Archive {
         file: &SealedHistory,
         records: &[HistoryRecord],
     ) -> Result<(), store::Error> {
-        let encoded: Vec<Bytes> = records.iter().map(wire::encode_history_record).collect();
-        self.files.seal(file.number, file.chain, &encoded)?;
+        self.files.seal(file.number, file.chain, &wire::encode_history_file(records))?;
 
         self.shared.metrics.history_files_written.add(1);
         self.look_again();

@@ -114,11 +114,9 @@ impl HistoryFiles {
         let count = state.history().sealed_count();
         let search = move || {
             for number in 1..=count {
-                for bytes in files.read(&files.describe(number)?)? {
-                    let record = wire::decode_history_record(&bytes);
-                    let record = record.map_err(|error| store::Error::Unfit { why: error.to_string() })?;
-                    subjects.extend(subject(&record));
-                }
+                let records = wire::decode_history_file(&files.read(&files.describe(number)?)?);
+                let records = records.map_err(|error| store::Error::Unfit { why: error.to_string() })?;
+                subjects.extend(records.iter().filter_map(subject));
             }
             Ok(subjects)
         };
@@ -368,9 +366,7 @@ fn list_missing(files: &History, latest: &[SealedFile]) -> Result<Vec<Missing>, 
 
 /// Computes the hash chain after these records; `None` if one of them cannot be read.
 fn chain(previous: u128, records: &[Bytes]) -> Option<u128> {
-    let records: Result<Vec<HistoryRecord>, _> =
-        records.iter().map(|record| wire::decode_history_record(record)).collect();
-    Some(domain::history::chain(previous, &records.ok()?))
+    Some(domain::history::chain(previous, &wire::decode_history_file(records).ok()?))
 }
 
 fn timed_out(_: Elapsed) -> Status {

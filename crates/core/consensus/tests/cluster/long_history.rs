@@ -29,10 +29,9 @@ async fn fill(cluster: &Cluster, node: u64) {
 /// Returns file 1 with another term in a record, and with the hash chain and the checksum that fit it.
 fn other_first_file(bytes: Vec<u8>) -> Vec<u8> {
     let (_, records) = History::decode("file 1", &bytes.into()).expect("it is sound");
-    let mut records: Vec<HistoryRecord> =
-        records.iter().map(|record| wire::decode_history_record(record).expect("a record")).collect();
+    let mut records: Vec<HistoryRecord> = wire::decode_history_file(&records).expect("they are records");
     records[0].term += 1;
-    let encoded: Vec<_> = records.iter().map(wire::encode_history_record).collect();
+    let encoded = wire::encode_history_file(&records);
     History::encode(1, domain::history::chain(0, &records), &encoded).expect("it is small")
 }
 

@@ -442,8 +442,7 @@ pub fn check_history(cluster: &Cluster, id: u64) {
     for sealed in cluster.replica(id).local().history().sealed() {
         let file = SealedFile { number: sealed.number, records: sealed.records, chain: sealed.chain };
         let records = history.read(&file).expect("it is here and whole");
-        let records: Vec<HistoryRecord> =
-            records.iter().map(|record| wire::decode_history_record(record).expect("a record")).collect();
+        let records: Vec<HistoryRecord> = wire::decode_history_file(&records).expect("they are records");
         chain = domain::history::chain(chain, &records);
         assert_eq!(chain, sealed.chain, "file {} of node {id}", sealed.number);
         assert_eq!((records[0].serial, records[records.len() - 1].serial), (sealed.first, sealed.last));

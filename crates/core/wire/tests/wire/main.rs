@@ -13,5 +13,6 @@ mod format_5_reliability;
 mod format_6;
 mod format_7;
 mod format_8;
+mod history_file;
 mod long_rows;
 mod round_trips;
