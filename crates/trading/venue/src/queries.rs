@@ -72,6 +72,9 @@ pub trait Queries: Send + Sync + 'static {
     /// long after a fill, a query can still show the old balance.
     fn read_lag(&self) -> Duration;
 
+    /// Returns the longest time after its deadline at which the matching engine can still get an order.
+    fn engine_delay(&self) -> Duration;
+
     /// Returns the age from which an order can vanish from all queries at the moment when it closes; `None`
     /// if none does.
     fn order_memory(&self, has_fills: bool) -> Option<Duration>;

@@ -10,7 +10,7 @@ use std::mem::take;
 use std::time::Duration;
 
 use domain::orders::id::OrderId;
-use domain::orders::order::Order;
+use domain::orders::order::{Authorization, Order};
 use domain::orders::report::Fact;
 use domain::orders::status::{flags, is_unresolved};
 use domain::orders::table::Row;
@@ -102,11 +102,9 @@ impl Reconciler<'_> {
                 && progress.symbols.get(order.symbol()).is_some_and(SymbolState::is_being_read);
 
             // With many unknown orders, one comparison weighs less than their queries. So after its first
-            // query an order is left to the comparisons, until the read lag has passed and a query must show
-            // it.
-            let sent_ms = order.authorization.map(|authorization| authorization.wall_ms);
+            // query an order is left to the comparisons, which saves the weight for its proof of absence.
             let is_left_to_comparison =
-                has_many_unknown && next_at.is_some() && !self.is_past_read_lag(sent_ms);
+                has_many_unknown && next_at.is_some() && !self.must_be_shown_by_now(&order);
 
             if is_in_flight || is_left_to_read || is_left_to_comparison || next_at > Some(now) {
                 continue;
@@ -126,6 +124,15 @@ impl Reconciler<'_> {
 
         due.sort_by_key(|(priority, next_at, _)| (Reverse(*priority), *next_at));
         due.into_iter().map(|(priority, _, order)| (priority, order)).collect()
+    }
+
+    /// Returns whether every query must show an order if the exchange has ever got it.
+    fn must_be_shown_by_now(&self, order: &Order) -> bool {
+        let engine_delay_ms = self.handle.adapter.engine_delay().as_millis() as i64;
+        let arrived_ms = |sent: Authorization| {
+            if order.venue.is_alive() { sent.wall_ms } else { sent.not_after_ms() + engine_delay_ms }
+        };
+        self.is_past_read_lag(order.authorization.map(arrived_ms))
     }
 
     /// Returns the query for an order, with what the adapter needs to prove that the exchange never had it.

@@ -189,23 +189,23 @@ async fn unknown_order_counts_at_its_worst() {
 }
 
 /// The proofs share the lists of their symbol. With lists of their own they would need minutes of request
-/// weight.
+/// weight. The leader dies at the start of the exchange's minute, so the next weight comes as late as it can.
 #[tokio::test(start_paused = true)]
 async fn unknown_orders_are_proven_absent_together() {
     let mut harness = Harness::with_symbols(5).await;
     let matched = json!({"method": "POST", "path": "/api/v3/order"});
     let fault = json!({"on": "request", "match": matched, "count": null, "do": {"hang": {"ms": 5000, "executed": false}}});
     harness.call_simulator("POST", "/faults", json!({"faults": [fault]})).await;
-    for _ in 0..150 {
+    for _ in 0..400 {
         authorized_order(&harness.submit(&symbol(3), Side::Buy, "0.2").await);
     }
 
     harness.kill_leader().await;
     harness.call_simulator("DELETE", "/faults", json!(null)).await;
-    within(5, "the orders are unknown", async || harness.unresolved().await > 100).await;
+    within(2, "the orders are unknown", async || harness.unresolved().await > 300).await;
 
-    // The queries of the single orders can use up the weight of one minute, and the rest waits for the next.
-    within(65, "all are proven absent", async || harness.unresolved().await == 0).await;
+    sleep(Duration::from_secs(60)).await;
+    assert_eq!(harness.unresolved().await, 0);
 }
 
 /// An order arrives every 20 ms, at each node in turn, and the leader hands over in the middle. Each must be

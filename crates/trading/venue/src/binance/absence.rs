@@ -19,7 +19,7 @@ use planted::Bug;
 use crate::queries::{AbsenceProof, OrderQuery, Resolution};
 
 /// Time that Binance waits for its engine. An order can appear this long after its window.
-const ENGINE_DELAY_MS: i64 = 10_000;
+pub(super) const ENGINE_DELAY_MS: i64 = 10_000;
 
 /// Maximum lag of queries behind the engine.
 pub(super) const READ_LAG_MS: i64 = 10_000;

@@ -18,7 +18,7 @@ use super::errors::{ARCHIVED, NO_SUCH_ORDER, NO_SUCH_SYMBOL};
 use super::message::{AccountMessage, OrderMessage, TradeMessage, plant_misnaming};
 use super::symbols::read_rules;
 use super::weight::SINGLE_LOOKUPS_MAX;
-use crate::binance::absence::READ_LAG_MS;
+use crate::binance::absence::{ENGINE_DELAY_MS, READ_LAG_MS};
 use crate::binance::message::{InvalidMessage, parse};
 use crate::binance::row::{self, Row};
 use crate::binance::search::OrderPaths;
@@ -101,6 +101,10 @@ impl Queries for Account {
 
     fn read_lag(&self) -> Duration {
         Duration::from_millis(READ_LAG_MS.cast_unsigned())
+    }
+
+    fn engine_delay(&self) -> Duration {
+        Duration::from_millis(ENGINE_DELAY_MS.cast_unsigned())
     }
 
     /// Returns `None`: no Spot order vanishes from the queries at the moment when it closes.

@@ -17,7 +17,7 @@ use super::order::{ORDER, OrderMessage};
 use super::stop::{STOP, StopMessage};
 use super::trades::TRADES;
 use super::weight::SINGLE_LOOKUPS_MAX;
-use crate::binance::absence::READ_LAG_MS;
+use crate::binance::absence::{ENGINE_DELAY_MS, READ_LAG_MS};
 use crate::binance::row::{self, Row};
 use crate::binance::search::OrderPaths;
 use crate::exchange::ReadError;
@@ -89,6 +89,10 @@ impl Queries for Account {
 
     fn read_lag(&self) -> Duration {
         Duration::from_millis(READ_LAG_MS.cast_unsigned())
+    }
+
+    fn engine_delay(&self) -> Duration {
+        Duration::from_millis(ENGINE_DELAY_MS.cast_unsigned())
     }
 
     fn order_memory(&self, has_fills: bool) -> Option<Duration> {
