@@ -3,9 +3,10 @@
 
 use crate::limits::{SAME_TRADE_MS, TRADE_TIME_SKEW_MS_MAX};
 use crate::orders::fill::FillKey;
+use crate::orders::id::ClientOrderId;
 use crate::orders::intent::Side;
 use crate::orders::order::Order;
-use crate::orders::report::{Report, ReportSource};
+use crate::orders::report::{OrderName, Report, ReportSource};
 use crate::trading::Market;
 
 /// The parts of a trade that can show it to be one of another order.
@@ -19,10 +20,18 @@ pub struct SeenTrade<'a> {
 
 impl Order {
     /// Returns whether a report about a Spot order with this one's id at the venue must be about another.
-    pub(crate) fn contradicts_report(&self, report: &Report) -> bool {
+    /// `own_id` is the client order id that this cluster has given the order.
+    pub(crate) fn contradicts_report(&self, own_id: Option<ClientOrderId>, report: &Report) -> bool {
         if self.market != Market::Spot || report.by != ReportSource::Venue {
             return false;
         }
+
+        let has_other_client_id = match report.order {
+            OrderName::Client(id) => {
+                own_id.is_some_and(|own| own != id) || self.external_client_id().is_some()
+            }
+            OrderName::Id(_) | OrderName::Venue(_) => false,
+        };
 
         let seen_ms = self.venue.venue_ms.map(|ms| ms.saturating_add_unsigned(SAME_TRADE_MS));
         let is_created_later = seen_ms.is_some_and(|seen_ms| report.created_ms > Some(seen_ms));
@@ -41,7 +50,7 @@ impl Order {
                 is_bust: fill.is_bust,
             })
         });
-        is_created_later || has_other_terms || has_other_trade
+        has_other_client_id || is_created_later || has_other_terms || has_other_trade
     }
 
     /// Returns whether a trade that has this order's id at the venue must be one of another order.

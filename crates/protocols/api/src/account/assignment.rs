@@ -114,6 +114,12 @@ pub(super) fn is_sale_of_holdings<'a>(
         && !strategies.into_iter().any(has_coins)
 }
 
+/// Returns the refusal of an assignment whose preview has passed.
+pub(super) fn outdated() -> Status {
+    Reason::Refused
+        .status("nothing was assigned, because these trades or the desk have just changed; try again")
+}
+
 fn nothing_to_assign(assignment: &Assignment) -> Status {
     let name = position::name(&assignment.symbol, assignment.position_side);
     Reason::Refused.status(format!(

@@ -353,7 +353,9 @@ impl AccountService for Accounts {
             TradingAnswer::Switched(_) => {
                 Ok(Response::new(v1::AssignResponse { header: Some(header), ..preview.unwrap_or_default() }))
             }
-            TradingAnswer::Stale | TradingAnswer::Unknown => Err(preview.err().unwrap_or_else(just_changed)),
+            TradingAnswer::Stale | TradingAnswer::Unknown => {
+                Err(preview.err().unwrap_or_else(assignment::outdated))
+            }
             _ => Err(reused_request_id()),
         }
     }

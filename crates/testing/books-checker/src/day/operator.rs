@@ -164,6 +164,7 @@ impl Day {
             let of_order =
                 v1::AssignRequest { strategy: GRID.into(), order_ids: vec![order], ..request.clone() };
             if self.cluster.accounts().assign(Request::new(of_order)).await.is_ok() {
+                self.judge.owners.note_assignment(order);
                 self.count("assignments of orders");
             }
         }

@@ -160,9 +160,13 @@ impl Day {
 
         self.trading.orders += 1;
         let fill = match order.strategy {
-            Some(_) => {
+            Some(strategy) => {
                 let token = acquire(&self.cluster, LEASE_TTL_MS).await?;
-                submit(&self.cluster, order, position_side, (token, self.trading.orders)).await?
+                let fill = submit(&self.cluster, order, position_side, (token, self.trading.orders)).await?;
+                self.judge
+                    .owners
+                    .note_order(fill["client_order_id"].as_str().expect("it has an id"), strategy);
+                fill
             }
             None => place_by_hand(&self.exchange, order, position_side).await?,
         };

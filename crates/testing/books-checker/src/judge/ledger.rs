@@ -16,6 +16,8 @@ pub(super) struct Row {
     pub(super) kind: Kind,
     /// Empty for a transfer.
     pub(super) symbol: String,
+    /// That of the order of a trade, and empty for a payment.
+    pub(super) client_order_id: String,
     /// For a contract, its symbol.
     pub(super) asset: String,
     pub(super) amount: Decimal,
@@ -45,7 +47,13 @@ impl Ledger {
         let is_spot = exchange.market == Market::Spot;
         let ledger = if is_spot { &whole } else { &whole["futures"] };
 
-        let mut rows = Vec::from_iter(own(&ledger["trades"]).flat_map(|trade| rows_of_trade(trade, is_spot)));
+        let mut rows = Vec::new();
+        for trade in own(&ledger["trades"]) {
+            let is_its_order =
+                |order: &&Value| ["symbol", "orderId"].iter().all(|key| order[key] == trade[key]);
+            let order = own(&ledger["orders"]).find(is_its_order).expect("each trade has an order");
+            rows.extend(rows_of_trade(trade, text(&order["clientOrderId"]), is_spot));
+        }
         rows.extend(own(&ledger["wallet"]).flat_map(rows_of_wallet));
         rows.extend(own(&ledger["income"]).filter_map(row_of_income));
         rows.retain(|row| !row.amount.is_zero());
@@ -73,7 +81,7 @@ pub(super) fn payment_name(amount: Decimal) -> String {
     format!("payment of {}", amount.normalize())
 }
 
-fn rows_of_trade(trade: &Value, is_spot: bool) -> [Row; 3] {
+fn rows_of_trade(trade: &Value, client_order_id: &str, is_spot: bool) -> [Row; 3] {
     let symbol = text(&trade["symbol"]);
     let is_buy = trade["isBuyer"] == true || trade["side"] == "BUY";
     let quantity = amount(&trade["qty"]);
@@ -84,6 +92,7 @@ fn rows_of_trade(trade: &Value, is_spot: bool) -> [Row; 3] {
         at_ms: trade["time"].as_i64().expect("a time"),
         kind,
         symbol: symbol.into(),
+        client_order_id: client_order_id.into(),
         asset: asset.into(),
         amount,
         paid,
@@ -134,6 +143,7 @@ fn payment(kind: Kind, at_ms: i64, symbol: &str, asset: &str, amount: Decimal) -
         at_ms,
         kind,
         symbol,
+        client_order_id: String::new(),
         asset,
         amount,
         paid: -amount,

@@ -1,8 +1,9 @@
-//! The judge: holds the books to the exchange's ledger, by four outcomes.
+//! The judge: holds the books to the exchange's ledger, outcome by outcome.
 //!
 //! | outcome | module |
 //! |---|---|
 //! | each row of the exchange is in the journal once | [`rows`] |
+//! | no trade is booked for another bot than its own | [`owners`] |
 //! | balances, positions and profit follow the rows | [`sums`] |
 //! | the report agrees only on recent evidence, and a sound account can agree | [`agreement`] |
 //! | a closed day does not change in silence | [`closed_day`] |
@@ -14,6 +15,7 @@ mod agreement;
 mod amounts;
 mod closed_day;
 mod ledger;
+mod owners;
 mod rows;
 mod sums;
 
@@ -26,6 +28,7 @@ pub(crate) use self::agreement::AGREES_WITHIN;
 use self::amounts::Amounts;
 pub(crate) use self::amounts::number;
 use self::ledger::{Kind, Ledger, Row};
+use self::owners::Owners;
 use crate::cluster::Cluster;
 use crate::exchange::Exchange;
 use crate::plan::{Fault, Plan};
@@ -42,6 +45,7 @@ pub(crate) struct Judge {
     may_lack_verified_rows: bool,
     /// The figures of each revision of the first day's statement, as they were first given.
     statements: BTreeMap<u32, String>,
+    pub(crate) owners: Owners,
     pub(crate) violations: Vec<Violation>,
     /// How often each situation was reached.
     pub(crate) counts: BTreeMap<String, u64>,
@@ -61,6 +65,7 @@ impl Judge {
             forgotten: Vec::new(),
             may_lack_verified_rows: plan.faults.contains(&Fault::LateRows),
             statements: BTreeMap::new(),
+            owners: Owners::default(),
             violations: Vec::new(),
             counts: BTreeMap::new(),
         }
@@ -92,6 +97,7 @@ impl Judge {
 
         let ledger = self.ledger(exchange).await;
         let lacks_forgotten = if self.plan.has_journal() {
+            self.judge_owners(&ledger, cluster).await;
             self.judge_rows(&ledger, cluster).await
         } else {
             !self.forgotten.is_empty()

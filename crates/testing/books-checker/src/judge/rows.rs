@@ -72,7 +72,7 @@ impl Judge {
 }
 
 /// Returns the key and the amount of a row that the exchange must list.
-fn as_listed(row: &v1::JournalRow) -> Option<(String, Decimal)> {
+pub(super) fn as_listed(row: &v1::JournalRow) -> Option<(String, Decimal)> {
     let amount = number(&row.amount);
     let trade =
         || trade_name(row.exchange_id(), row.symbol(), row.side() == v1::Side::Buy, number(row.quantity()));
@@ -88,7 +88,7 @@ fn as_listed(row: &v1::JournalRow) -> Option<(String, Decimal)> {
     Some((key_of(&name, kind, &row.asset), amount))
 }
 
-fn key(row: &Row) -> String {
+pub(super) fn key(row: &Row) -> String {
     key_of(&row.name, row.kind, &row.asset)
 }
 

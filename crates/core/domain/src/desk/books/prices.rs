@@ -162,6 +162,17 @@ pub(super) fn take_prices(
     revalue(desk, &venue, &report.symbol, fallback);
 }
 
+/// Values a position that has got trades from the past. If it is new, it still has their price, while the
+/// other positions in its symbol have the present one.
+pub(super) fn revalue_after_late_trades(desk: &mut DeskMut<'_>, position: &PositionKey) {
+    let configuration = desk.trading.configuration.clone();
+    if let Some(account) = configuration.account(&position.account)
+        && desk.clock.level >= level::JOURNAL
+    {
+        revalue(desk, &account.venue, &position.symbol, |_| None);
+    }
+}
+
 /// Values the positions in a symbol at their market price, or without one at the price that `fallback`
 /// returns.
 pub(super) fn revalue(

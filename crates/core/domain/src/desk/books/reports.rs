@@ -228,8 +228,11 @@ pub fn find_reported<'a>(desk: DeskView<'a>, report: &Report) -> Option<&'a Row>
         }
 
         // Of two orders with one id, a trade belongs to the one that is nearer to it in time.
-        let possible = desk.orders.claiming(&name).filter(|order| !order.contradicts_report(report));
-        possible.min_by_key(|order| distance_ms(report, order).unwrap_or(u64::MAX))
+        let is_possible = |order: &&Row| !order.contradicts_report(desk.client_order_id(order), report);
+        desk.orders
+            .claiming(&name)
+            .filter(is_possible)
+            .min_by_key(|order| distance_ms(report, order).unwrap_or(u64::MAX))
     };
     let as_stop = || {
         let mut resting = desk.orders.resting(&report.account, &report.symbol);

@@ -3,7 +3,7 @@
 //! The order is judged as it is now, not as the operator saw it, so a report that came in between is never
 //! overruled. A refused resolution changes nothing.
 
-use super::stray_reports;
+use super::{prices, stray_reports};
 use crate::desk::{DeskMut, DeskView, order_store};
 use crate::orders::command::OrderAnswer;
 use crate::orders::reason::Field;
@@ -35,7 +35,10 @@ pub(crate) fn resolve_order(desk: &mut DeskMut<'_>, id: OrderId, audit: Audit) -
     if order.estimated_price().is_none() {
         order.valuation = market_valuation(desk.view(), &order);
     }
+
+    let position = order.position_key();
     order_store::put_order(desk, order);
+    prices::revalue_after_late_trades(desk, &position);
     Ok(Answer::Order(Box::new(OrderAnswer::Reported { order: id })))
 }
 

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use super::assignment;
+use super::{assignment, prices};
 use crate::desk::{DeskMut, DeskView, journal, order_store};
 use crate::trading::command::TradingAnswer;
 use crate::trading::day_loss::count_in_its_day;
@@ -221,6 +221,7 @@ fn book_corrections(desk: &mut DeskMut<'_>, account: &AccountId, trades: Vec<Tra
     }
 
     for position in &positions {
+        prices::revalue_after_late_trades(desk, position);
         order_store::follow_position(desk, position);
     }
 }
