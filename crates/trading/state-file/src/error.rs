@@ -21,6 +21,8 @@ pub enum Error {
     TooLarge { path: PathBuf, bytes: usize },
     #[error("{} was deleted or moved; restart the bot, which then gets the cluster's version", path.display())]
     Gone { path: PathBuf },
+    #[error("{}: the bot keeps writing it; it must commit, close the file, or rename one into place", path.display())]
+    Busy { path: PathBuf },
     #[error("{} is damaged: {why}", path.display())]
     Damaged { path: PathBuf, why: String },
     #[error(

@@ -31,6 +31,10 @@ pub(crate) const CLOSE_WAIT: Duration = Duration::from_millis(200);
 pub(crate) const BUSY_TIMEOUT: Duration = Duration::from_millis(500);
 pub(crate) const BUSY_PAUSE: Duration = Duration::from_millis(5);
 
+/// Time without a write after which a database counts as committed, if it has no journal on the disk and its
+/// bot keeps the lock. SQLite writes the pages of a commit without a pause.
+pub(crate) const LOCKED_QUIET: Duration = Duration::from_millis(100);
+
 /// Time for which a write is repeated. It outlasts a failover.
 pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 

@@ -17,7 +17,9 @@ use crate::version::{Contents, Head, checksum};
 
 /// Endings of the files that SQLite keeps beside a database. An old log beside a new database would bring old
 /// rows back, and pass every check.
-const SIDE_FILES: [&str; 3] = ["-wal", "-shm", "-journal"];
+const SIDE_FILES: [&str; 3] = [WAL, "-shm", JOURNAL];
+pub(crate) const WAL: &str = "-wal";
+pub(crate) const JOURNAL: &str = "-journal";
 
 const MARKER: &str = ".tenure";
 const MARKER_MODE: u32 = 0o644;
@@ -64,6 +66,11 @@ impl LocalFile {
 
     pub(crate) fn directory(&self) -> &Path {
         self.path.parent().expect("an absolute path with a name has a parent")
+    }
+
+    /// Returns the name in its directory, which differs from `name` behind a symbolic link.
+    pub(crate) fn real_name(&self) -> &[u8] {
+        self.path.file_name().expect("the path has a name").as_encoded_bytes()
     }
 
     /// Returns the size of the file; `None` if there is none.
@@ -167,10 +174,18 @@ impl LocalFile {
     }
 
     /// Returns the path of the file with an ending appended.
-    fn beside(&self, ending: &str) -> PathBuf {
+    pub(crate) fn beside(&self, ending: &str) -> PathBuf {
         let mut path = OsString::from(&self.path);
         path.push(ending);
         path.into()
+    }
+}
+
+/// Opens a file for reading; `None` if there is none.
+pub(crate) fn open_existing(path: &Path) -> io::Result<Option<File>> {
+    match File::open(path) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        file => file.map(Some),
     }
 }
 

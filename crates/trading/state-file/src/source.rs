@@ -3,12 +3,9 @@
 //! The change of a database is complete when it is committed. That of another file is complete when the bot
 //! has closed the file, or has renamed one into its place, which inotify reports.
 
-use std::ffi::OsStr;
 use std::fs;
-use std::io;
 use std::mem::MaybeUninit;
 use std::os::fd::OwnedFd;
-use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::PermissionsExt;
 use std::time::Instant;
 
@@ -16,9 +13,9 @@ use rustix::fs::inotify::{self, CreateFlags, ReadFlags, WatchFlags};
 use rustix::io::Errno;
 
 use crate::Error;
-use crate::database::Database;
+use crate::database::{Database, Snapshot};
 use crate::limits::{BUSY_PAUSE, BUSY_TIMEOUT, FILES_BYTES_MAX};
-use crate::local::LocalFile;
+use crate::local::{LocalFile, WAL};
 use crate::version::Contents;
 
 /// Room for the events of one read. One with the longest name takes less than 300 bytes.
@@ -32,11 +29,21 @@ pub(crate) struct Source {
     database: Option<Database>,
     /// Once a version is a database, any other contents are damage.
     must_be_database: bool,
+    /// Whether the file has existed, so that a standby would get an outdated version without it.
+    must_exist: bool,
     /// Whether the file may have become a database since its first bytes were read.
     is_kind_unknown: bool,
     writing: Writing,
     /// Whether the file has a completed change that [`Source::has_changed`] has not reported.
     is_completed: bool,
+}
+
+#[derive(Default)]
+struct Events {
+    /// The kinds of those that concern the file.
+    kinds: Vec<ReadFlags>,
+    /// Whether any concerns the write-ahead log beside it.
+    has_wal: bool,
 }
 
 /// The last write to a file that is no database.
@@ -67,6 +74,7 @@ impl Source {
             events,
             database: None,
             must_be_database,
+            must_exist: must_be_database || is_completed,
             is_kind_unknown: true,
             writing: Writing::Whole,
             is_completed,
@@ -101,34 +109,31 @@ impl Source {
         Ok(())
     }
 
-    /// Returns the contents after the last completed change; `None` if the file is gone, and was no database.
-    /// Fails if a database is gone or damaged, if the file is too large, or if the bot keeps writing it.
+    /// Returns the contents after the last completed change; `None` if there has been none yet. Fails if the
+    /// file is gone, damaged or too large, or if the bot keeps writing it.
     pub(crate) fn read(&mut self) -> Result<Option<Contents>, Error> {
         let began = Instant::now();
         loop {
             self.follow_events()?;
-            let Some(length) = self.file.length()? else {
-                // A bot keeps its database open, and goes on writing to the file that has lost its name.
-                let gone = Error::Gone { path: self.file.path.clone() };
-                return if self.must_be_database { Err(gone) } else { Ok(None) };
-            };
+            let length = self.file.length()?;
 
-            if let Some(database) = &mut self.database {
-                let bytes = database.read()?;
-                self.must_be_database = true;
-                // The flag is whether the bytes are a database.
-                return self.contents(bytes, true).map(Some);
+            if length.is_none() && !self.must_exist {
+                return Ok(None);
             }
-            if let Some(bytes) = self.read_unless_written(length)? {
+            if let Some(snapshot) = self.snapshot_unless_written()? {
+                let bytes = snapshot.last_commit(&self.file)?;
+                return bytes.map(|bytes| self.contents(bytes, true)).transpose();
+            }
+            if let Some(length) = length.filter(|_| self.database.is_none())
+                && let Some(bytes) = self.read_unless_written(length)?
+            {
                 return self.contents(bytes, false).map(Some);
             }
 
-            // The bot is writing the file, so the read is repeated for a limited time.
+            // The bot is writing or replacing the file, so the read is repeated for a limited time.
             if began.elapsed() >= BUSY_TIMEOUT {
-                let cause = io::Error::other(
-                    "the bot keeps writing it; it must close the file, or rename one into place",
-                );
-                return Err(Error::at(&self.file.path)(cause));
+                let path = self.file.path.clone();
+                return Err(if length.is_some() { Error::Busy { path } } else { Error::Gone { path } });
             }
             std::thread::sleep(BUSY_PAUSE);
         }
@@ -137,8 +142,16 @@ impl Source {
     /// Sets a file aside that its killed bot may have left half-written, so that the next start takes the
     /// cluster's version.
     pub(crate) fn set_aside(&mut self) -> Result<(), Error> {
+        self.must_exist = false;
         self.file.set_aside()?;
         self.follow_events()
+    }
+
+    /// Copies a database. Returns `None` if the file is none, or if the bot has written to it during the copy.
+    fn snapshot_unless_written(&mut self) -> Result<Option<Snapshot>, Error> {
+        let Some(database) = &mut self.database else { return Ok(None) };
+        let snapshot = database.snapshot();
+        if self.take_events()? { Ok(None) } else { snapshot }
     }
 
     /// Reads a file that is no database. Returns `None` if the bot is writing it, or has written to it during
@@ -163,8 +176,11 @@ impl Source {
         Ok(Some(bytes).filter(|_| !was_written))
     }
 
-    /// Adds the file's permission bits to its bytes.
-    fn contents(&self, bytes: Vec<u8>, is_database: bool) -> Result<Contents, Error> {
+    /// Makes a version of the bytes, with the file's permission bits.
+    fn contents(&mut self, bytes: Vec<u8>, is_database: bool) -> Result<Contents, Error> {
+        self.must_exist = true;
+        self.must_be_database |= is_database;
+
         let metadata = fs::metadata(&self.file.path).map_err(Error::at(&self.file.path))?;
         Ok(Contents { bytes, is_database, mode: metadata.permissions().mode() & 0o777 })
     }
@@ -173,7 +189,7 @@ impl Source {
     fn follow_events(&mut self) -> Result<(), Error> {
         self.take_events()?;
         if self.is_kind_unknown && self.database.is_none() {
-            self.database = Database::open(&self.file.path)?;
+            self.database = Database::open(&self.file)?;
         }
         self.is_kind_unknown = false;
         Ok(())
@@ -181,7 +197,15 @@ impl Source {
 
     /// Updates the state of the file from the pending events. Returns whether any concerned the file.
     fn take_events(&mut self) -> Result<bool, Error> {
-        let kinds = self.pending_events().map_err(Error::at(self.file.directory()))?;
+        let Events { kinds, has_wal } = self.pending_events().map_err(Error::at(self.file.directory()))?;
+        if let Some(database) = &mut self.database {
+            if has_wal {
+                database.note_wal_write();
+            }
+            if kinds.iter().any(|kind| kind.contains(ReadFlags::MODIFY)) {
+                database.note_file_write();
+            }
+        }
 
         for kind in &kinds {
             if kind.contains(ReadFlags::MODIFY) {
@@ -197,9 +221,9 @@ impl Source {
                 self.database = None;
                 self.writing = Writing::Whole;
 
-                // A database that is gone counts as a change, so that the next read reports the error.
+                // A file that is gone counts as a change, so that the next read reports the error.
                 let is_gone = kind.intersects(ReadFlags::DELETE | ReadFlags::MOVED_FROM);
-                self.is_completed = !is_gone || self.must_be_database;
+                self.is_completed = !is_gone || self.must_exist;
             }
         }
 
@@ -207,24 +231,24 @@ impl Source {
         Ok(!kinds.is_empty())
     }
 
-    /// Returns the kinds of the queued inotify events that concern the file, without waiting. An overflow of
-    /// the queue may have hidden some, so it is returned too.
-    fn pending_events(&self) -> Result<Vec<ReadFlags>, Errno> {
+    /// Returns the queued inotify events, without waiting. An overflow of the queue may have hidden some, so
+    /// it counts as an event of the file.
+    fn pending_events(&self) -> Result<Events, Errno> {
         let mut buffer = [MaybeUninit::uninit(); EVENTS_BYTES];
         let mut reader = inotify::Reader::new(&self.events, &mut buffer);
 
-        let mut kinds = Vec::new();
+        let mut events = Events::default();
         loop {
             match reader.next() {
                 Ok(event) => {
-                    let name = event.file_name().map(|name| OsStr::from_bytes(name.to_bytes()));
-                    if name == self.file.path.file_name()
-                        || event.events().contains(ReadFlags::QUEUE_OVERFLOW)
-                    {
-                        kinds.push(event.events());
+                    let name = event.file_name().map_or(&[][..], |name| name.to_bytes());
+                    let ending = name.strip_prefix(self.file.real_name());
+                    if ending == Some(b"") || event.events().contains(ReadFlags::QUEUE_OVERFLOW) {
+                        events.kinds.push(event.events());
                     }
+                    events.has_wal |= ending == Some(WAL.as_bytes());
                 }
-                Err(Errno::AGAIN) => return Ok(kinds),
+                Err(Errno::AGAIN) => return Ok(events),
                 Err(Errno::INTR) => {}
                 Err(error) => return Err(error),
             }
@@ -233,98 +257,4 @@ impl Source {
 }
 
 #[cfg(test)]
-mod tests {
-    use std::io::Write;
-
-    use rusqlite::Connection;
-    use tempfile::TempDir;
-
-    use super::*;
-
-    /// Returns a watch of a file that does not exist yet, with the directory that must outlive it.
-    fn watched() -> (TempDir, Source) {
-        let directory = tempfile::tempdir().unwrap();
-        let file = LocalFile::new(&directory.path().join("state")).unwrap();
-        (directory, Source::watch(file, false).unwrap())
-    }
-
-    /// Returns the number of rows in a version, as the next holder would find it.
-    fn rows_in(contents: &Contents) -> i64 {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("copy");
-        fs::write(&path, &contents.bytes).unwrap();
-        Connection::open(path)
-            .unwrap()
-            .query_row("SELECT count(*) FROM trades", [], |row| row.get(0))
-            .unwrap()
-    }
-
-    /// In both journal modes of SQLite, a row of an open transaction is no change, and is not in the
-    /// contents.
-    #[test]
-    fn only_commits_change_a_database() {
-        for mode in ["delete", "wal"] {
-            let (_directory, mut source) = watched();
-            let bot = Connection::open(&source.file.path).unwrap();
-            bot.pragma_update(None, "journal_mode", mode).unwrap();
-            bot.execute_batch("CREATE TABLE trades (id); INSERT INTO trades VALUES (1)").unwrap();
-            assert!(source.has_changed().unwrap() && !source.has_changed().unwrap(), "{mode}");
-
-            bot.execute_batch("BEGIN; INSERT INTO trades VALUES (2)").unwrap();
-            assert!(!source.has_changed().unwrap(), "{mode}");
-            assert_eq!(rows_in(&source.read().unwrap().unwrap()), 1, "{mode}");
-
-            bot.execute_batch("COMMIT").unwrap();
-            assert!(source.has_changed().unwrap(), "{mode}");
-            assert_eq!(rows_in(&source.read().unwrap().unwrap()), 2, "{mode}");
-        }
-    }
-
-    #[test]
-    fn other_file_changes_when_closed_or_renamed() {
-        let (directory, mut source) = watched();
-        let mut open = fs::File::create(&source.file.path).unwrap();
-        open.write_all(b"half").unwrap();
-        assert!(!source.has_changed().unwrap());
-        assert!(source.read().unwrap_err().to_string().contains("keeps writing"));
-
-        // The death of the bot would close the file too, so it is whole only if the bot lives on.
-        drop(open);
-        assert!(source.has_changed().unwrap() && source.depends_on_bot());
-
-        // A file that is renamed into place is whole in any case.
-        fs::write(directory.path().join("next"), "whole").unwrap();
-        assert!(!source.has_changed().unwrap());
-        fs::rename(directory.path().join("next"), &source.file.path).unwrap();
-        assert!(source.has_changed().unwrap() && !source.depends_on_bot());
-        assert_eq!(source.read().unwrap().unwrap().bytes, b"whole");
-    }
-
-    /// Overwrites a database from its header on, or from its second page on, where the header still looks
-    /// sound.
-    #[test]
-    fn damaged_database_is_not_read() {
-        for damaged_from in [0, 4096] {
-            let (_directory, mut source) = watched();
-            Connection::open(&source.file.path).unwrap().execute_batch("CREATE TABLE trades (id)").unwrap();
-            let mut bytes = source.read().unwrap().unwrap().bytes;
-
-            bytes[damaged_from..].fill(0xff);
-            fs::remove_file(&source.file.path).unwrap();
-            fs::write(&source.file.path, bytes).unwrap();
-            assert!(matches!(source.read(), Err(Error::Damaged { .. })), "from byte {damaged_from}");
-        }
-    }
-
-    #[test]
-    fn file_is_read_up_to_the_limit() {
-        let (_directory, mut source) = watched();
-        let path = source.file.path.clone();
-        let resize = |bytes: usize| fs::File::create(&path).unwrap().set_len(bytes as u64).unwrap();
-
-        resize(FILES_BYTES_MAX);
-        assert_eq!(source.read().unwrap().unwrap().bytes.len(), FILES_BYTES_MAX);
-        resize(FILES_BYTES_MAX + 1);
-        assert!(matches!(source.read(), Err(Error::TooLarge { .. })));
-    }
-}
+mod tests;
