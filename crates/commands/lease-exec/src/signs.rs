@@ -24,6 +24,10 @@ pub(crate) enum Sign {
     Restarting,
     /// The bot has found itself broken.
     Failed,
+    /// The bot sets another timeout for all later signs.
+    Timeout(Duration),
+    /// The bot needs this much time from now until its next sign.
+    Extend(Duration),
     Status(String),
 }
 
@@ -105,9 +109,16 @@ fn parse(line: &str) -> Option<Sign> {
         ("WATCHDOG", "1") => Some(Sign::Alive),
         ("WATCHDOG", "trigger") => Some(Sign::Failed),
         ("RELOADING" | "STOPPING", "1") => Some(Sign::Restarting),
+        ("WATCHDOG_USEC", micros) => duration_of(micros).map(Sign::Timeout),
+        ("EXTEND_TIMEOUT_USEC", micros) => duration_of(micros).map(Sign::Extend),
         ("STATUS", words) => Some(Sign::Status(words.to_owned())),
         _ => None,
     }
+}
+
+/// Returns `None` for zero, because a bot cannot turn off the watchdog that its operator has asked for.
+fn duration_of(micros: &str) -> Option<Duration> {
+    micros.parse().ok().filter(|micros| *micros > 0).map(Duration::from_micros)
 }
 
 impl Check {
@@ -150,5 +161,12 @@ mod tests {
             "READY=1\nWATCHDOG=1\nSTATUS=State: a=b.\nRELOADING=1\nnoise".lines().filter_map(parse),
         );
         assert_eq!(signs, [Sign::Alive, Sign::Status("State: a=b.".into()), Sign::Restarting]);
+    }
+
+    #[test]
+    fn times_are_positive_microseconds() {
+        let lines = "WATCHDOG_USEC=2000000\nEXTEND_TIMEOUT_USEC=5000\nWATCHDOG_USEC=0\nWATCHDOG_USEC=soon";
+        let signs = Vec::from_iter(lines.lines().filter_map(parse));
+        assert_eq!(signs, [Sign::Timeout(Duration::from_secs(2)), Sign::Extend(Duration::from_millis(5))]);
     }
 }

@@ -15,6 +15,8 @@ pub(crate) struct Watchdog {
     /// The signs of life that the bot must still give before its start is over.
     signs_to_start: u8,
     silence: Duration,
+    /// The silence that the bot has asked for until its next sign.
+    extended_to: Duration,
     has_given_sign: bool,
     is_triggered: bool,
     /// The bot's last status, if that calls it stopped.
@@ -27,9 +29,10 @@ impl Watchdog {
     pub(crate) fn new(timeout: Duration, start_timeout: Duration) -> Self {
         Self {
             timeout,
-            start_timeout: start_timeout.max(timeout),
+            start_timeout,
             signs_to_start: SIGNS_TO_START,
             silence: Duration::ZERO,
+            extended_to: Duration::ZERO,
             has_given_sign: false,
             is_triggered: false,
             stopped: String::new(),
@@ -41,12 +44,17 @@ impl Watchdog {
             Sign::Alive => {
                 self.has_given_sign = true;
                 self.signs_to_start = self.signs_to_start.saturating_sub(1);
-                self.silence = Duration::ZERO;
+                self.end_silence();
             }
             Sign::Restarting => {
                 self.signs_to_start = SIGNS_TO_START;
-                self.silence = Duration::ZERO;
+                self.end_silence();
             }
+            Sign::Timeout(timeout) => {
+                self.timeout = timeout;
+                self.end_silence();
+            }
+            Sign::Extend(time) => self.extended_to = self.silence.saturating_add(time),
             Sign::Failed => self.is_triggered = true,
             Sign::Status(words) => {
                 let is_stopped =
@@ -54,6 +62,11 @@ impl Watchdog {
                 self.stopped = if is_stopped { words } else { String::new() };
             }
         }
+    }
+
+    fn end_silence(&mut self) {
+        self.silence = Duration::ZERO;
+        self.extended_to = Duration::ZERO;
     }
 
     /// Counts a time in which the bot did not wait for its port.
@@ -64,10 +77,11 @@ impl Watchdog {
     /// Returns why the bot counts as hung.
     pub(crate) fn verdict(&self) -> Option<String> {
         let (limit, phase) = if self.signs_to_start > 0 {
-            (self.start_timeout, " during its start")
+            (self.start_timeout.max(self.timeout), " during its start")
         } else {
             (self.timeout, "")
         };
+        let limit = limit.max(self.extended_to);
 
         if self.is_triggered {
             Some("it has reported its own failure".to_owned())
@@ -124,6 +138,22 @@ mod tests {
             watchdog.hear(sign);
         }
         assert!(expires_after(&mut watchdog, START));
+    }
+
+    #[test]
+    fn bot_can_ask_for_time() {
+        let mut watchdog = Watchdog::new(TIMEOUT, START);
+        [Sign::Alive, Sign::Alive].into_iter().for_each(|sign| watchdog.hear(sign));
+        watchdog.count(TIMEOUT / 2);
+        watchdog.hear(Sign::Extend(3 * TIMEOUT));
+        assert!(expires_after(&mut watchdog, 3 * TIMEOUT));
+        watchdog.hear(Sign::Alive);
+        assert!(expires_after(&mut watchdog, TIMEOUT));
+
+        watchdog.hear(Sign::Timeout(2 * TIMEOUT));
+        assert!(expires_after(&mut watchdog, 2 * TIMEOUT));
+        watchdog.hear(Sign::Alive);
+        assert!(expires_after(&mut watchdog, 2 * TIMEOUT));
     }
 
     #[test]
