@@ -70,6 +70,7 @@ for name, url in futures.urls["api"].items():
 btc = "BTC/USDT:USDT"
 deeds.did("futures_markets", set(futures.load_markets()) == {btc, "ETH/USDT:USDT"})
 opened = futures.create_order(btc, "market", "buy", 0.02)
+opened = futures.fetch_order(opened["id"], btc)
 deeds.did("futures_filled", opened["status"] == "closed" and opened["filled"] == 0.02 and opened["average"] > 0)
 (position,) = futures.fetch_positions([btc])
 deeds.did("position", position["side"] == "long" and position["contracts"] == 0.02)

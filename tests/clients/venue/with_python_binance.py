@@ -93,7 +93,8 @@ def of_futures(deeds):
     price = f"{float(client.futures_symbol_ticker(symbol='BTCUSDT')['price']) * 0.97:.1f}"
     deeds.did("futures_symbols", [s["symbol"] for s in client.futures_exchange_info()["symbols"]] == ["BTCUSDT", "ETHUSDT"])
     deeds.did("leverage", client.futures_change_leverage(symbol="BTCUSDT", leverage=10)["leverage"] == 10)
-    opened = client.futures_create_order(side="BUY", quantity="0.010", **market)
+    placed = client.futures_create_order(side="BUY", quantity="0.010", **market)
+    opened = client.futures_get_order(symbol="BTCUSDT", orderId=placed["orderId"])
     deeds.did("futures_filled", opened["status"] == "FILLED" and float(opened["avgPrice"]) > 0)
     (position,) = client.futures_position_information(symbol="BTCUSDT")
     deeds.did("position", float(position["positionAmt"]) == 0.01 and float(position["entryPrice"]) == float(opened["avgPrice"]))

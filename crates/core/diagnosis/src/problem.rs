@@ -274,6 +274,7 @@ codes! {
         EventsInterrupted => "events_interrupted",
         PricesMissing => "prices_missing",
         ComparisonFailed => "comparison_failed",
+        RowsUnreadable => "rows_unreadable",
         OrdersNotSent => "orders_not_sent",
         AssetsDiffer => "assets_differ",
         FlattenWaiting => "flatten_waiting",

@@ -248,6 +248,9 @@ pub const LIFTED_STOPS_GET_LOST: FeatureLevel = FeatureLevel(8);
 /// loss is a problem if that order stays unknown, or if it still rested at an acknowledgement.
 pub const STOPS_OUTLAST_REPLACEMENTS: FeatureLevel = FeatureLevel(8);
 
+/// From this level on, the log takes the venue's word that a trailing stop is activated.
+pub const REPORTED_ACTIVATIONS: FeatureLevel = FeatureLevel(8);
+
 impl Default for FeatureLevel {
     fn default() -> Self {
         Self::UNRECORDED

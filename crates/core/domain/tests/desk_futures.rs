@@ -6,7 +6,7 @@
 //! | `account main futures=hedge\|one-way [leverage=N] [countdown=MS]` | makes it a futures account in the draft |
 //! | `buy … LONG\|SHORT`, `… close`, `… mark` | names the position side, closes the position, triggers at the mark price |
 //! | `amend KEY QUANTITY PRICE [lease=L] [token=N]` | requests an amendment |
-//! | `venue KEY triggered\|ended\|failed WHY\|forced CAUSE\|amended SERIAL yes\|no\|unknown` | reports a fact; `terms=SELL/1:LONG` has a position side, a trade `profit=P` |
+//! | `venue KEY activated\|triggered\|ended\|failed WHY\|forced CAUSE\|amended SERIAL yes\|no\|unknown` | reports a fact; `terms=SELL/1:LONG` has a position side, a trade `profit=P` |
 //! | `futures opening [SIDE QUANTITY ENTRY MARK]`, `futures difference SIDE [EXPECTED ACTUAL]` | records positions at the venue |
 //! | `futures income ID KIND AMOUNT MS`, `futures read MS`, `futures lost` | records income, its end, and lost trades |
 //! | `futures settings [TEXT]`, `futures margin SIDE MARK LIQUIDATION` | records a differing setting (`symbol=none`: of the account), and margin figures |
@@ -164,6 +164,7 @@ pub(crate) fn close(args: &mut ArgumentConsumer<'_>) -> Result<Close> {
 pub(crate) fn fact(word: &str, args: &mut ArgumentConsumer<'_>) -> Result<Fact> {
     Ok(match word {
         "ended" => Fact::Ended,
+        "activated" => Fact::Activated,
         "triggered" => Fact::Triggered,
         "failed" => Fact::TriggerFailed(Text::new(next(args)?)),
         "forced" => Fact::Forced(named(ForcedCause::ALL, ForcedCause::as_str, next(args)?)?),

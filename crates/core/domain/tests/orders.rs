@@ -353,7 +353,9 @@ pub(crate) fn fact(args: &mut ArgumentConsumer<'_>, id: Option<&VenueOrderId>) -
         "notsent" => Fact::NotSent,
         "withheld" => Fact::Withheld(Text::new(args.next_pos().ok_or("why?")?)),
         "forgotten" => Fact::Forgotten,
-        "ended" | "triggered" | "failed" | "forced" | "amended" => desk_futures::fact(name, args)?,
+        "ended" | "activated" | "triggered" | "failed" | "forced" | "amended" => {
+            desk_futures::fact(name, args)?
+        }
         "cancel" => {
             let cancel = Serial(number(args.next_pos().ok_or("which cancel?")?)?);
             let outcome = match args.next_pos().ok_or("what became of it?")? {

@@ -1,7 +1,7 @@
 //! The records of a history file as they are stored.
 //!
-//! An order is read alone, at the position that the index has for it. The journal is only read by whole files,
-//! and its entries repeat the same names and similar numbers, so it is compressed as one *pack*:
+//! An order is read alone, at the position that the index has for it. The journal is only read by whole
+//! files, and its entries repeat the same names and similar numbers, so it is compressed as one *pack*:
 //!
 //! | record | stored bytes |
 //! |---|---|

@@ -201,7 +201,7 @@ fn is_trading_of_level_6(action: &TradingAction) -> bool {
 }
 
 fn is_order_of_level_8(action: &OrderAction) -> bool {
-    matches!(action, OrderAction::Report(report) if report.created_ms.is_some())
+    matches!(action, OrderAction::Report(report) if report.created_ms.is_some() || report.fact == Fact::Activated)
 }
 
 fn is_trading_of_level_8(action: &TradingAction) -> bool {

@@ -284,6 +284,7 @@ pub(crate) fn is_aftermath(topic: &str, cause: &str) -> bool {
         Code::OrdersUnresolved,
         Code::EventsInterrupted,
         Code::ComparisonFailed,
+        Code::RowsUnreadable,
         Code::CountdownFailed,
         Code::IncomeUnread,
         Code::VerificationBehind,

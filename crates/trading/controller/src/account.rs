@@ -71,6 +71,8 @@ pub(crate) struct Faults {
     pub(crate) events: Option<String>,
     /// Error of the last comparison.
     pub(crate) comparison: Option<String>,
+    /// The rows that the last comparison could not read.
+    pub(crate) unreadable_rows: Option<String>,
     /// Error of the last read of the income.
     pub(crate) income: Option<String>,
     /// Error of a list whose last pass of the verification has failed.

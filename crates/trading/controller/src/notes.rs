@@ -57,6 +57,10 @@ pub enum NoteKind {
     /// An account cannot be compared with its exchange.
     /// * Next: `tenure venue check`
     NoComparison,
+    /// The exchange lists a balance, a position or an open order in a form that Tenure cannot read. The rest
+    /// of the account trades on.
+    /// * Next: Check the row at the exchange. See docs/reconciliation.md#rows-that-cannot-be-read.
+    RowsUnreadable,
     /// The leader gets no market prices, so the limits of an account use old ones or refuse orders. A loss
     /// can go unnoticed.
     /// * Next: `tenure venue check`. See docs/positions.md#daily-loss-limit.
@@ -99,13 +103,14 @@ pub enum NoteKind {
 }
 
 impl NoteKind {
-    pub const ALL: [Self; 17] = [
+    pub const ALL: [Self; 18] = [
         Self::UnknownVenueKind,
         Self::LossLimit,
         Self::RestoredOrders,
         Self::AbandonedOrders,
         Self::NoEvents,
         Self::NoComparison,
+        Self::RowsUnreadable,
         Self::NoPrices,
         Self::IncomeUnread,
         Self::VerificationBehind,
@@ -133,6 +138,7 @@ impl NoteKind {
             Self::AbandonedOrders => "orders_abandoned",
             Self::NoEvents => "events_interrupted",
             Self::NoComparison => "comparison_failed",
+            Self::RowsUnreadable => "rows_unreadable",
             Self::NoPrices => "prices_missing",
             Self::IncomeUnread => "income_unread",
             Self::VerificationBehind => "verification_behind",
@@ -227,6 +233,12 @@ impl Controller {
                         events_url and proxy in its config file, or run tenure leader transfer";
             let what = format!("account {account} {no_events}: {cause}");
             notes.push(Note { next: next.into(), ..warning(NoteKind::NoEvents, what) });
+        }
+
+        if let Some(rows) = faults.unreadable_rows {
+            let next = "check it at the exchange; the problem ends when that lists no such row";
+            let what = format!("account {account} is compared only in part: {rows}");
+            notes.push(Note { next: next.into(), ..warning(NoteKind::RowsUnreadable, what) });
         }
 
         let failures = [

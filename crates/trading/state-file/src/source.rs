@@ -147,7 +147,8 @@ impl Source {
         self.follow_events()
     }
 
-    /// Copies a database. Returns `None` if the file is none, or if the bot has written to it during the copy.
+    /// Copies a database. Returns `None` if the file is none, or if the bot has written to it during the
+    /// copy.
     fn snapshot_unless_written(&mut self) -> Result<Option<Snapshot>, Error> {
         let Some(database) = &mut self.database else { return Ok(None) };
         let snapshot = database.snapshot();

@@ -41,6 +41,7 @@ pub mod queries;
 pub mod relay;
 pub mod routes;
 pub mod settings;
+mod unreadable;
 
 pub use adapter::{Adapter, Quotes, UnknownKind, Venue};
 pub use breaker::{Breaker, Purpose};
@@ -52,9 +53,10 @@ pub use exchange::{
     ReadError, ReplaceAnswer, Signal, StreamOfForm, WeightBudget,
 };
 pub use queries::{
-    AbsenceProof, Holdings, IncomePage, LostTrades, OrderLookup, OrderQuery, Queries, Read, ReadKind,
-    Resolution, SymbolRules, Trade, Trades, TradesFrom, WalletEntry, WalletHistory,
+    AbsenceProof, Holdings, IncomePage, LostTrades, OpenOrders, OrderLookup, OrderQuery, Queries, Read,
+    ReadKind, Resolution, SymbolRules, Trade, Trades, TradesFrom, WalletEntry, WalletHistory,
 };
 pub use relay::{BalanceEvent, RawAnswer, RawRead, Relay, UnlistedRead};
 pub use routes::{Endpoints, MarketDataEndpoints};
 pub use settings::{SettingChange, SettingDifference, Settings};
+pub use unreadable::{RowSubject, UnreadableRow};

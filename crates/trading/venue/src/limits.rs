@@ -127,3 +127,6 @@ pub const EXCHANGE_TIME_MS_MAX: i64 = 253_402_300_799_999;
 
 /// Maximum drift between two clocks, in parts per million. Quartz clocks stay below 100.
 pub const CLOCK_DRIFT_PPM: u64 = 200;
+
+/// Number of characters that a message shows of a row that cannot be read. A row of Binance has about 600.
+pub const SHOWN_ROW_CHARS_MAX: usize = 800;

@@ -23,6 +23,7 @@ use futures_util::future::BoxFuture;
 
 use crate::exchange::{OrderRef, ReadError};
 use crate::settings::Settings;
+use crate::unreadable::UnreadableRow;
 
 /// The pending result of a query.
 pub type Read<'a, T> = BoxFuture<'a, Result<T, ReadError>>;
@@ -37,7 +38,7 @@ pub trait Queries: Send + Sync + 'static {
     fn former_number<'a>(&'a self, number: &'a AccountNumber) -> Read<'a, Option<AccountNumber>>;
 
     /// Returns every open order, stops included.
-    fn open_orders(&self) -> Read<'_, Vec<Report>>;
+    fn open_orders(&self) -> Read<'_, OpenOrders>;
 
     /// Returns a page of the trades in a symbol; `None` if the exchange does not know the symbol.
     fn trades<'a>(&'a self, symbol: &'a Symbol, from: &'a TradesFrom) -> Read<'a, Option<Trades>>;
@@ -109,12 +110,28 @@ pub struct Holdings {
     pub balances: BTreeMap<Asset, Decimal>,
     /// The part of each balance that new orders can use.
     pub free: BTreeMap<Asset, Decimal>,
-    /// The open positions in contracts. A missing one is zero.
+    /// The open positions in contracts. A missing one is zero, unless it [is unknown](Self::is_unknown).
     pub positions: BTreeMap<PositionName, ShownPosition>,
     /// `None` in a market without margin.
     pub margins: Option<Margins>,
     /// Exchange's time of the last change that balances and positions show, if it reports one.
     pub updated_ms: Option<i64>,
+    pub unreadable: Vec<UnreadableRow>,
+}
+
+impl Holdings {
+    /// Returns whether a position is missing, and a row that cannot be read may have it.
+    pub fn is_unknown(&self, name: &PositionName) -> bool {
+        !self.positions.contains_key(name)
+            && self.unreadable.iter().any(|row| row.may_be_position_in(&name.0))
+    }
+}
+
+/// The result of [`Queries::open_orders`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct OpenOrders {
+    pub reports: Vec<Report>,
+    pub unreadable: Vec<UnreadableRow>,
 }
 
 /// The result of [`Queries::wallet_history`].

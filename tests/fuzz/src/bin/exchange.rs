@@ -133,7 +133,7 @@ async fn call(account: &dyn Exchange, selector: u8) -> bool {
         b'p' => account.prices(&symbols).await.is_ok_and(|prices| !prices.by_symbol.is_empty()),
         b's' => account.symbol_rules(&symbols).await.is_ok_and(|rules| !rules.is_empty()),
         b'h' => account.holdings().await.is_ok(),
-        b'O' => account.open_orders().await.is_ok_and(check_reports),
+        b'O' => account.open_orders().await.is_ok_and(|open| check_reports(open.reports)),
         b'a' => account.trades(symbol, &TradesFrom::After(name("5"))).await.is_ok(),
         b'f' => account.trades(symbol, &TradesFrom::Time(1)).await.is_ok(),
         b'n' => account.trades(symbol, &TradesFrom::Now).await.is_ok(),

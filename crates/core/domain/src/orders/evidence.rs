@@ -102,7 +102,9 @@ impl Evidence {
     /// reports.
     fn set_fact(&mut self, fact: &Fact, level: FeatureLevel) {
         match fact {
-            Fact::Acknowledged | Fact::Triggered | Fact::Forced(_) => self.acknowledged = true,
+            Fact::Acknowledged | Fact::Triggered | Fact::Forced(_) | Fact::Activated => {
+                self.acknowledged = true
+            }
             // The venue had accepted the stop, so this is no rejection of it.
             Fact::TriggerFailed(reason) => self.expire_unfilled(reason.clone()),
             Fact::Status { status, cumulative } => {

@@ -130,6 +130,8 @@ pub enum Fact {
     Ended,
     /// The venue itself has placed this external order, to close a position.
     Forced(ForcedCause),
+    /// The trailing stop has reached its activation price, and follows the market.
+    Activated,
 }
 
 /// Status of an order at its venue.

@@ -12,6 +12,7 @@
 
 use crate::orders::intent::OrderType;
 use crate::orders::order::Order;
+use crate::orders::report::Fact;
 use crate::trading::venue::Market;
 
 /// Effect of an order that waits for a trigger, as far as the log knows it.
@@ -19,8 +20,8 @@ use crate::trading::venue::Market;
 pub enum StopKind {
     /// Triggers when the market turns against the position that it closes.
     StopLoss,
-    /// A trailing stop on futures whose activation price no logged price has reached. The log can miss that,
-    /// so it may act as a stop-loss by now.
+    /// A trailing stop on futures that neither the venue nor a logged price has shown to be activated. The
+    /// log can lag, so it may act as a stop-loss by now.
     Unactivated,
     /// Triggers when the market moves in favour of the position, and limits no loss.
     TakeProfit,
@@ -31,6 +32,11 @@ pub enum StopKind {
 }
 
 impl Order {
+    /// Returns whether a fact activates this stop, which has waited for that.
+    pub(crate) fn lacks_activation(&self, fact: &Fact) -> bool {
+        *fact == Fact::Activated && self.stop_kind() == Some(StopKind::Unactivated)
+    }
+
     /// Returns the kind of a stop, open or closed; `None` for any other order. An OCO list is one stop, for
     /// which its stop leg stands.
     pub fn stop_kind(&self) -> Option<StopKind> {

@@ -124,6 +124,7 @@ impl From<&Fact> for log::report::Fact {
             Fact::Triggered => Self::Triggered(log::Plain {}),
             Fact::TriggerFailed(reason) => Self::TriggerFailed(reason.to_lean_string()),
             Fact::Ended => Self::Ended(log::Plain {}),
+            Fact::Activated => Self::Activated(log::Plain {}),
             Fact::Forced(cause) => Self::Forced(log::ForcedCause::from(*cause).into()),
             Fact::Cancel { cancel, outcome } => {
                 use log::cancel_fact::Outcome;
@@ -168,6 +169,7 @@ impl TryFrom<log::report::Fact> for Fact {
             Kind::Triggered(log::Plain {}) => Self::Triggered,
             Kind::TriggerFailed(reason) => Self::TriggerFailed(Text::new(&reason)),
             Kind::Ended(log::Plain {}) => Self::Ended,
+            Kind::Activated(log::Plain {}) => Self::Activated,
             Kind::Forced(cause) => {
                 Self::Forced(enum_of::<log::ForcedCause>("Report.forced", cause)?.try_into()?)
             }

@@ -9,7 +9,7 @@ use api::Reason;
 use api::venue::FuturesAccount;
 use domain::Symbol;
 use tonic::Status;
-use venue::{Exchange, Outcome, Purpose, ReadError, SettingDifference};
+use venue::{Exchange, Outcome, Purpose, ReadError, SettingDifference, UnreadableRow};
 use wire::v1::{self, SettingResult};
 
 use super::Inspector;
@@ -126,8 +126,11 @@ fn to_wire(difference: &SettingDifference) -> v1::SettingDifference {
 
 impl InUse {
     async fn read(exchange: &dyn Exchange) -> Result<Self, ReadError> {
-        let positions = exchange.holdings().await?.positions.into_keys().map(|(symbol, _)| symbol).collect();
-        let orders = exchange.open_orders().await?.into_iter().map(|report| report.symbol).collect();
+        let (holdings, open) = (exchange.holdings().await?, exchange.open_orders().await?);
+        UnreadableRow::refuse(holdings.unreadable.iter().chain(&open.unreadable))?;
+
+        let positions = holdings.positions.into_keys().map(|(symbol, _)| symbol).collect();
+        let orders = open.reports.into_iter().map(|report| report.symbol).collect();
         Ok(Self { positions, orders })
     }
 

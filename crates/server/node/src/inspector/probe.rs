@@ -69,7 +69,9 @@ impl Prober {
         match question.probe {
             Some(Probe::Market(_)) => self.market().await,
             Some(Probe::Order(id)) => self.order(id).await,
-            Some(Probe::OpenOrders(_)) => Ok(self.show(&self.adapter.open_orders().await.map_err(cause)?)),
+            Some(Probe::OpenOrders(_)) => {
+                Ok(self.show(&self.adapter.open_orders().await.map_err(cause)?.reports))
+            }
             Some(Probe::TradesFromMs(from_ms)) => self.trades(from_ms).await,
             Some(Probe::Balances(_)) => self.balances().await,
             Some(Probe::Events(_)) => self.events().await,

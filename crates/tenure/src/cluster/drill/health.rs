@@ -104,7 +104,7 @@ pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
         // A learner never leads, so it needs no exchange.
         Code::ApiKeyUnusable | Code::ExchangeUnreachable if is_of_learner() => Effect::Harmless,
         Code::ApiKeyUnusable | Code::ExchangeUnreachable => Effect::UnfitNode,
-        Code::AccountClosed | Code::OrdersUnresolved | Code::BreakerOpen | Code::OrdersNotSent | Code::ComparisonFailed => {
+        Code::AccountClosed | Code::OrdersUnresolved | Code::BreakerOpen | Code::OrdersNotSent | Code::ComparisonFailed | Code::RowsUnreadable => {
             Effect::Trading
         }
         Code::LiquidationNear | Code::FlattenWaiting | Code::CountdownFailed | Code::ExchangeOverloaded | Code::IncomeUnread | Code::VerificationBehind | Code::SettingsUnread => {

@@ -21,7 +21,7 @@ use futures_util::{StreamExt, stream};
 use serde::Serialize;
 use store::{Identity, RealDisk};
 use venue::limits::CANCEL_CONNECTIONS;
-use venue::{Answer, Exchange, NotSentReason, Outcome, Purpose, Signal};
+use venue::{Answer, Exchange, NotSentReason, Outcome, Purpose, Signal, UnreadableRow};
 
 use super::{NodeFile, Open, name_of, open_orders};
 use crate::args::Why;
@@ -117,7 +117,8 @@ async fn cancel_all(
     let pause = OnceLock::new();
     for round in 0..=ROUNDS {
         exchange.venue().measure_clock(Purpose::Probe).await?;
-        let mut by_tag = orders_by_tag(exchange).await?;
+        let listed = exchange.open_orders().await?;
+        let mut by_tag = orders_by_tag(open_orders(listed.reports));
         result.by_hand = by_tag.remove(&None).map_or(0, |orders| orders.len());
 
         // If the tag is unknown and all tagged orders have the same one, that counts as the cluster's.
@@ -136,6 +137,8 @@ async fn cancel_all(
         }
         result.open = own.len();
         if own.is_empty() || round == ROUNDS {
+            // An order that cannot be read may be one of the cluster.
+            UnreadableRow::refuse(&listed.unreadable)?;
             break;
         }
 
@@ -169,12 +172,12 @@ async fn cancel_all(
 }
 
 /// Returns the open orders by the tag of their cluster; under `None` those that were placed by hand.
-async fn orders_by_tag(exchange: &dyn Exchange) -> Result<BTreeMap<Option<Tag>, Vec<Open>>> {
+fn orders_by_tag(orders: Vec<Open>) -> BTreeMap<Option<Tag>, Vec<Open>> {
     let mut by_tag: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    for open in open_orders(exchange).await? {
+    for open in orders {
         by_tag.entry(open.order.client_order_id.map(|id| id.tag)).or_default().push(open);
     }
-    Ok(by_tag)
+    by_tag
 }
 
 /// Removes the stops that may protect a position, with the other legs of their lists. Returns the number of
@@ -182,17 +185,19 @@ async fn orders_by_tag(exchange: &dyn Exchange) -> Result<BTreeMap<Option<Tag>, 
 async fn spare_protective_stops(exchange: &dyn Exchange, orders: &mut Vec<Open>) -> usize {
     // On Spot only the cluster knows the positions, and a failed read must not hold up the other cancels.
     // Every stop may be a protective one then.
-    let positions = if exchange.market() != Market::Spot && orders.iter().any(Open::is_stop) {
-        exchange.holdings().await.ok().map(|holdings| holdings.positions)
+    let holdings = if exchange.market() != Market::Spot && orders.iter().any(Open::is_stop) {
+        exchange.holdings().await.ok()
     } else {
         None
     };
 
     // A SELL stop protects a long position, and a BUY stop a short one. If in doubt, a stop stays.
     let protects = |Open { order, terms, .. }: &Open| {
-        let (Some(positions), Some(terms)) = (&positions, terms) else { return true };
-        let position = positions.get(&(order.symbol.clone(), terms.position_side));
-        position.is_some_and(|position| position.quantity.is_positive() == (terms.side == Side::Sell))
+        let (Some(holdings), Some(terms)) = (&holdings, terms) else { return true };
+        let name = (order.symbol.clone(), terms.position_side);
+        let position = holdings.positions.get(&name);
+        holdings.is_unknown(&name)
+            || position.is_some_and(|position| position.quantity.is_positive() == (terms.side == Side::Sell))
     };
 
     let stops: Vec<Open> = orders.extract_if(.., |open| open.is_stop() && protects(open)).collect();

@@ -13,11 +13,11 @@ use std::sync::Arc;
 use anyhow::{Result, ensure};
 use cli_common::failure::{Exit, Failure};
 use domain::orders::OrderType;
-use domain::orders::report::{Fact, Terms};
+use domain::orders::report::{Fact, Report, Terms};
 use domain::{AccountId, Decimal, Symbol, VenueOrderId};
 use node::config::Config;
 use node::exchanges::Exchanges;
-use venue::{Exchange, OrderRef, ReadError};
+use venue::{Exchange, OrderRef};
 
 #[derive(clap::Args, Debug)]
 struct NodeFile {
@@ -73,12 +73,12 @@ impl Open {
     }
 }
 
-/// Returns the open orders of an account, each with its list. The exchange's adapter reports the status of an
+/// Returns the orders of these reports, each with its list. The exchange's adapter reports the status of an
 /// order and its list as separate facts.
-async fn open_orders(exchange: &dyn Exchange) -> Result<Vec<Open>, ReadError> {
+fn open_orders(reports: Vec<Report>) -> Vec<Open> {
     let mut orders = Vec::new();
     let mut lists = BTreeMap::new();
-    for report in exchange.open_orders().await? {
+    for report in reports {
         let order = OrderRef::of_report(&report);
         match report.fact {
             Fact::Status { cumulative, .. } => {
@@ -94,7 +94,7 @@ async fn open_orders(exchange: &dyn Exchange) -> Result<Vec<Open>, ReadError> {
     for open in &mut orders {
         open.list = lists.remove(&name_of(&open.order));
     }
-    Ok(orders)
+    orders
 }
 
 fn name_of(order: &OrderRef) -> OrderName {

@@ -10,7 +10,7 @@ use domain::trading::Total;
 use domain::{AccountId, Decimal};
 use futures_util::future::join_all;
 use serde::Serialize;
-use venue::{Exchange, Holdings, Purpose, ReadError, Signal};
+use venue::{Exchange, Holdings, Purpose, ReadError, Signal, UnreadableRow};
 
 use super::{NodeFile, Open, name_of, open_orders};
 
@@ -117,8 +117,9 @@ impl Account {
             Err(_) => {}
         }
 
-        self.orders = Some(open_orders(exchange).await?.iter().map(order).collect());
-        holdings.map(drop)
+        let open = exchange.open_orders().await?;
+        self.orders = Some(open_orders(open.reports).iter().map(order).collect());
+        UnreadableRow::refuse(holdings?.unreadable.iter().chain(&open.unreadable))
     }
 
     /// Returns a heading with the counts, and a table for each list that has rows.

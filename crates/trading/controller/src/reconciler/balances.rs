@@ -30,7 +30,7 @@ use domain::trading::venue::{Instrument, Market, Venue};
 use domain::trading::{PositionKey, Total};
 use domain::{AccountId, Asset, LogTime, State, Symbol, level};
 use tokio::time::Instant;
-use venue::ReadError;
+use venue::{ReadError, RowSubject};
 
 use super::judgement::{Comparison, History, Judgement, Mismatch, Verdict};
 use super::statement::{Flows, Statement};
@@ -465,12 +465,19 @@ impl Mismatches {
         self.assets.is_empty() && self.positions.is_empty()
     }
 
-    /// Returns the assets and the symbols that have one.
-    pub(super) fn names(&self) -> (BTreeSet<Asset>, BTreeSet<Symbol>) {
-        (
-            self.assets.keys().cloned().collect(),
-            self.positions.keys().map(|(symbol, _)| symbol.clone()).collect(),
-        )
+    /// Returns the assets and the symbols that have one, or whose row cannot be read.
+    pub(super) fn names(&self, venue: &Venue) -> (BTreeSet<Asset>, BTreeSet<Symbol>) {
+        let mut assets = BTreeSet::from_iter(self.assets.keys().cloned());
+        let mut symbols = BTreeSet::from_iter(self.positions.keys().map(|(symbol, _)| symbol.clone()));
+
+        // A row that cannot be read was not compared at all.
+        for row in self.last_statement.iter().flat_map(|statement| &statement.unreadable) {
+            if let RowSubject::Balance(asset) = &row.subject {
+                assets.extend(asset.clone());
+            }
+            symbols.extend(venue.symbols.keys().filter(|symbol| row.may_be_position_in(symbol)).cloned());
+        }
+        (assets, symbols)
     }
 }
 

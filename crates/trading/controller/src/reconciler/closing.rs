@@ -22,7 +22,7 @@ use domain::trading::futures::PositionName;
 use domain::trading::venue::{Instrument, Market};
 use domain::trading::{BlockCause, PositionKey, Subject, Total, TradingBlock};
 use domain::{AccountId, Asset, Decimal, State, StrategyId, Symbol, level};
-use venue::Holdings;
+use venue::{Holdings, RowSubject, UnreadableRow};
 
 use super::inquiry::needs_operator;
 use crate::limits::{CLOSING_ORDERS_PER_PASS, CLOSING_PARTS_MAX};
@@ -108,7 +108,8 @@ impl Pass<'_> {
 
         for name in names {
             let (symbol, side) = &name;
-            let shown = self.holdings.positions.get(&name).map_or(Total::ZERO, |shown| shown.quantity.into());
+            let shown = self.shown_quantity(&name);
+
             // Without a key, no strategy in the scope has the position. It is then a residual if the scope
             // covers its symbol.
             match kill_switch::position_to_flatten(
@@ -128,6 +129,29 @@ impl Pass<'_> {
                 None => {}
             }
         }
+
+        // The flatten must not call a position closed that the exchange may still have.
+        let is_covered = |row: &&UnreadableRow| match &row.subject {
+            RowSubject::Position(Some(symbol)) => self.covers(symbol),
+            RowSubject::Position(None) => true,
+            RowSubject::Balance(_) | RowSubject::Order(_) => false,
+        };
+        let unreadable = UnreadableRow::describe(self.holdings.unreadable.iter().filter(is_covered));
+        plan.waits_for = plan.waits_for.take().or(unreadable);
+    }
+
+    /// Returns the quantity of a position at the exchange. If its row cannot be read, that of the log stands
+    /// in: a reducing order for too much does no harm.
+    fn shown_quantity(&self, name: &PositionName) -> Total {
+        if self.holdings.is_unknown(name) {
+            return self.state.trading().account_position(self.account, &name.0, name.1);
+        }
+        self.holdings.positions.get(name).map_or(Total::ZERO, |shown| shown.quantity.into())
+    }
+
+    fn covers(&self, symbol: &Symbol) -> bool {
+        let owner = self.state.trading().configuration.owner_of(self.account, symbol);
+        is_in_scope(self.subject, symbol, owner)
     }
 
     /// Returns the orders that close a futures position, of which the exchange shows this quantity.

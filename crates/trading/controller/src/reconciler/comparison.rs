@@ -21,7 +21,7 @@ use domain::{AccountNumber, Serial, Symbol, level};
 use futures_util::future::join;
 use planted::Bug;
 use tokio::time::{Instant, sleep};
-use venue::{ReadError, ReadKind, Signal};
+use venue::{OpenOrders, ReadError, ReadKind, Signal, UnreadableRow};
 
 use super::balances::{Mismatches, Verdicts};
 use super::inquiry::needs_operator;
@@ -231,7 +231,7 @@ impl Reconciler<'_> {
         let (holdings, listed) =
             join(self.query_counted(adapter.holdings()), self.query_counted(adapter.open_orders())).await;
         let mut holdings = holdings?;
-        let listed = listed?;
+        let OpenOrders { reports: listed, unreadable } = listed?;
 
         // Nothing is recorded before this check: the answers could be those of another account.
         let number = holdings.number.clone();
@@ -242,6 +242,8 @@ impl Reconciler<'_> {
             configuration.venue(self.handle.venue()).ok_or_else(|| local_error("the venue was removed"))?;
         let answered_ms = adapter.venue().now_ms().unwrap_or(asked_ms);
         let margins = holdings.margins.take();
+        self.handle.faults.lock().unreadable_rows =
+            UnreadableRow::describe(holdings.unreadable.iter().chain(&unreadable));
         let statement = Statement::new((asked_ms, asked_at), answered_ms, adapter.read_lag(), holdings);
 
         let verdicts = self.compare_balances(venue, statement, &listed, mismatches).await?;
@@ -251,7 +253,7 @@ impl Reconciler<'_> {
         // No symbol waits for the margin figures.
         self.handle.wake();
         self.record_margins(margins).await?;
-        self.record_comparison((asked_ms, asked_wall_ms), mismatches, ends_run).await?;
+        self.record_comparison(venue, (asked_ms, asked_wall_ms), mismatches, ends_run).await?;
 
         if let Some(former) = former
             && self.may_renumber(mismatches)
@@ -266,6 +268,7 @@ impl Reconciler<'_> {
     /// that.
     async fn record_comparison(
         &self,
+        venue: &Venue,
         (venue_ms, wall_ms): (i64, i64),
         mismatches: &Mismatches,
         ends_run: Option<Serial>,
@@ -275,7 +278,7 @@ impl Reconciler<'_> {
         }
 
         let valid_ms = 2 * COMPARE_INTERVAL.max(self.shortest_interval()).as_millis() as u64;
-        let (pending_assets, pending_symbols) = mismatches.names();
+        let (pending_assets, pending_symbols) = mismatches.names(venue);
         let compared = Compared { venue_ms, wall_ms, valid_ms, pending_assets, pending_symbols };
         self.record_journal(JournalAction::Compared { compared, ends_run }).await
     }

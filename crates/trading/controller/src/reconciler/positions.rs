@@ -60,6 +60,13 @@ impl Reconciler<'_> {
         // A position's name is its symbol and its side.
         for (name, logged) in positions {
             let symbol = name.0.clone();
+
+            // Without its row only the trades of its symbol can show a change, and a finding stays as it is.
+            if statement.unreadable.iter().any(|row| row.may_be_position_in(&symbol)) {
+                verdicts.changed_positions.insert(symbol);
+                continue;
+            }
+
             if logged.quantity.plus(logged.finding_amount()) != statement.position(&name) {
                 verdicts.changed_positions.insert(symbol.clone());
             }

@@ -22,14 +22,15 @@ use domain::trading::futures::income::Income;
 use domain::trading::venue::{Instrument, Venue};
 use domain::{Asset, LogTime};
 use tokio::time::Instant;
-use venue::Holdings;
+use venue::{Holdings, UnreadableRow};
 
 use crate::limits::CLOCK_ERROR_MS;
 
 pub(super) struct Statement {
     pub(super) balances: BTreeMap<Asset, Total>,
-    /// The positions of a futures account. A missing one is zero.
+    /// The positions of a futures account. A missing one is zero, unless a row cannot be read.
     pub(super) positions: BTreeMap<PositionName, ShownPosition>,
+    pub(super) unreadable: Vec<UnreadableRow>,
     /// Exchange's time of the query.
     pub(super) asked_ms: i64,
     /// Earliest and latest time of the exchange that it can show.
@@ -67,7 +68,7 @@ impl Statement {
         (asked_ms, asked_at): (i64, LogTime),
         answered_ms: i64,
         read_lag: Duration,
-        Holdings { balances, positions, updated_ms, .. }: Holdings,
+        Holdings { balances, positions, unreadable, updated_ms, .. }: Holdings,
     ) -> Self {
         // This node's reading of the exchange's clock can be wrong, so the range is wider by that error at
         // both ends.
@@ -78,6 +79,7 @@ impl Statement {
         Self {
             balances: balances.into_iter().map(|(asset, amount)| (asset, amount.into())).collect(),
             positions,
+            unreadable,
             asked_ms,
             updated_ms,
             from_ms: asked_ms - age_ms_max,
@@ -233,6 +235,7 @@ mod tests {
             free: BTreeMap::new(),
             positions: BTreeMap::new(),
             margins: None,
+            unreadable: Vec::new(),
         };
         let statement = Statement::new((20_000, LogTime::ZERO), 20_080, Duration::from_secs(10), holdings);
 

@@ -66,7 +66,7 @@ impl Reconciler<'_> {
         if weight_of_queries > weight_of_list {
             let _reservation = self.reserve(&[ReadKind::OpenOrders], Priority::Urgent)?;
             let listed = self.query_uncounted(adapter.open_orders()).await?;
-            let open = self.reported_orders(&listed);
+            let open = self.reported_orders(&listed.reports);
             stops.retain(|stop| !open.contains(&stop.id));
         }
         Ok(stops)

@@ -5,8 +5,8 @@
 //! frame   page number | pages of the database after a commit, else 0 | two salts | two checksums | page
 //! ```
 //!
-//! All numbers have 32 bits. A frame is valid if it has the salts of the header, and continues the checksums of
-//! the frame before. SQLite changes no committed frame until it begins the log anew, with another header.
+//! All numbers have 32 bits. A frame is valid if it has the salts of the header, and continues the checksums
+//! of the frame before. SQLite changes no committed frame until it begins the log anew, with another header.
 
 use std::fs::File;
 use std::io;

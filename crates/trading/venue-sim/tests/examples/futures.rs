@@ -64,27 +64,12 @@ fn exchange_info_matches_sdk() {
     examples().compare("exchange_information", &[&info], &["exchange_information.exchangeFilters"]);
 }
 
-/// Removes the executed amounts from an answer to a change of an order. The SDK does not read them, but other
-/// clients do.
-fn without_costs(mut answer: Value) -> Value {
-    let keep = |row: &mut Value| {
-        if let Some(row) = row.as_object_mut() {
-            row.retain(|name, _| name != "avgPrice" && name != "cumQuote");
-        }
-    };
-    match &mut answer {
-        Value::Array(rows) => rows.iter_mut().for_each(keep),
-        row => keep(row),
-    }
-    answer
-}
-
 #[test]
 fn order_answers_match_sdk() {
     let examples = examples();
     let mut client = client_with_quotes();
     let placed = signed(&mut client, "POST", "/fapi/v1/order", &format!("{RESTS}&newClientOrderId=mine"));
-    examples.compare("new_order", &[&without_costs(placed)], &[]);
+    examples.compare("new_order", &[&placed], &[]);
     let tested = signed(&mut client, "POST", "/fapi/v1/order/test", RESTS);
     examples.compare("test_order", &[&tested], &NO_SUCH_ORDERS);
 
@@ -100,7 +85,7 @@ fn order_answers_match_sdk() {
     examples.compare("all_orders", &[&all], &NO_SUCH_ORDERS);
 
     let canceled = signed(&mut client, "DELETE", "/fapi/v1/order", which);
-    examples.compare("cancel_order", &[&without_costs(canceled)], &NO_SUCH_ORDERS);
+    examples.compare("cancel_order", &[&canceled], &NO_SUCH_ORDERS);
     let armed =
         signed(&mut client, "POST", "/fapi/v1/countdownCancelAll", "symbol=BTCUSDT&countdownTime=1000");
     examples.compare("auto_cancel_all_open_orders", &[&armed], &[]);
@@ -117,13 +102,13 @@ fn batch_answers_match_sdk() {
     let encoded: String = orders.bytes().map(|byte| format!("%{byte:02X}")).collect();
     let placed = signed(&mut client, "POST", "/fapi/v1/batchOrders", &format!("batchOrders={encoded}"));
     assert_eq!(placed[1]["code"], -2022);
-    examples.compare("place_multiple_orders", &[&without_costs(placed)], &NO_SUCH_ORDERS);
+    examples.compare("place_multiple_orders", &[&placed], &NO_SUCH_ORDERS);
 
     // The list is `["a","nobody"]`, so one cancel succeeds and one is refused.
     let ids = "symbol=BTCUSDT&origClientOrderIdList=%5B%22a%22%2C%22nobody%22%5D";
     let canceled = signed(&mut client, "DELETE", "/fapi/v1/batchOrders", ids);
     assert_eq!(canceled[1]["code"], -2011);
-    examples.compare("cancel_multiple_orders", &[&without_costs(canceled)], &NO_SUCH_ORDERS);
+    examples.compare("cancel_multiple_orders", &[&canceled], &NO_SUCH_ORDERS);
 }
 
 #[test]

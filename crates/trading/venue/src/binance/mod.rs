@@ -18,6 +18,7 @@ mod absence;
 mod api;
 pub(crate) mod hosts;
 mod message;
+mod number;
 mod order_count;
 mod quotes;
 mod refusal;

@@ -6,6 +6,7 @@ use domain::{Decimal, Symbol};
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::number::Number;
 use super::row::Row;
 use super::transport::{Transport, invalid_answer};
 use crate::adapter::Quotes;
@@ -79,8 +80,8 @@ impl SymbolMessage {
 }
 
 /// Parses a number; `None` for 0, which stands for an empty side of the book or a rule that is off.
-pub(super) fn positive(text: &Value) -> Option<Decimal> {
-    Decimal::exact(text.as_str()?).ok().filter(|number| number.is_positive())
+pub(super) fn positive(field: &Value) -> Option<Decimal> {
+    Decimal::exact(&Number::deserialize(field).ok()?).ok().filter(|number| number.is_positive())
 }
 
 #[cfg(test)]

@@ -6,15 +6,19 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
+use std::str::FromStr;
 
 use domain::Symbol;
+use domain::orders::report::Report;
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 
 use super::message::InvalidMessage;
 use crate::exchange::{ReadError, Signal};
-use crate::limits::EXCHANGE_TIME_MS_MAX;
+use crate::limits::{EXCHANGE_TIME_MS_MAX, SHOWN_ROW_CHARS_MAX};
+use crate::queries::OpenOrders;
+use crate::unreadable::{RowSubject, UnreadableRow};
 
 /// Any JSON value, not parsed yet.
 #[derive(Clone, Debug, Deserialize)]
@@ -42,6 +46,19 @@ impl Row {
     /// Returns the field `time` if it lies between 1970 and 9999. Sums of such times cannot overflow.
     pub(super) fn time_ms(&self) -> Option<i64> {
         self.field("time").filter(|time_ms| (0..=EXCHANGE_TIME_MS_MAX).contains(time_ms))
+    }
+
+    /// Describes a row that cannot be parsed, with the asset or symbol in its `field`. Returns `None` if no
+    /// desk can have that name, so that the row concerns none.
+    pub(super) fn describe<Name: FromStr>(
+        &self,
+        field: &str,
+        subject: fn(Option<Name>) -> RowSubject,
+    ) -> Option<UnreadableRow> {
+        let name = self.field::<String>(field).filter(|name| !name.is_empty());
+        let name = name.map(|name| name.parse()).transpose().ok()?;
+        let text = self.0.get().chars().filter(|it| !it.is_control()).take(SHOWN_ROW_CHARS_MAX).collect();
+        Some(UnreadableRow { subject: subject(name), text })
     }
 
     /// Returns the error for a query that needs this very row. The exchange has answered, so the error has no
@@ -78,6 +95,22 @@ pub(super) fn convert<M: DeserializeOwned, T>(
         }
     }
     converted
+}
+
+impl OpenOrders {
+    /// Adds the rows of a list of open orders.
+    pub(super) fn add<M: DeserializeOwned>(
+        &mut self,
+        rows: &[Row],
+        reports: impl Fn(M) -> Result<Vec<Report>, InvalidMessage>,
+    ) {
+        for row in rows {
+            match row.parse().and_then(&reports) {
+                Ok(reports) => self.reports.extend(reports),
+                Err(InvalidMessage) => self.unreadable.extend(row.describe("symbol", RowSubject::Order)),
+            }
+        }
+    }
 }
 
 /// Returns the id of the last row that has one in the field `name`. The next page begins after it.

@@ -11,6 +11,7 @@ use domain::{Decimal, Symbol};
 use serde::Deserialize;
 use serde_json::Value;
 
+use super::number::Number;
 use super::row::Row;
 use crate::queries::SymbolRules;
 
@@ -47,12 +48,12 @@ pub(super) struct SymbolMessage {
 #[serde(rename_all = "camelCase")]
 struct Filter {
     filter_type: String,
-    tick_size: Option<String>,
-    step_size: Option<String>,
-    min_qty: Option<String>,
-    max_qty: Option<String>,
+    tick_size: Option<Number>,
+    step_size: Option<Number>,
+    min_qty: Option<Number>,
+    max_qty: Option<Number>,
     #[serde(alias = "notional")]
-    min_notional: Option<String>,
+    min_notional: Option<Number>,
 }
 
 impl ExchangeInfo {
@@ -125,7 +126,7 @@ impl SymbolMessage {
 }
 
 /// Parses a number without the zeros that Binance appends; `None` for 0, which switches a rule off.
-fn positive(text: &Option<String>) -> Option<Decimal> {
+fn positive(text: &Option<Number>) -> Option<Decimal> {
     let text = text.as_deref()?;
     let text = if text.contains('.') { text.trim_end_matches('0').trim_end_matches('.') } else { text };
     text.parse().ok().filter(|number: &Decimal| number.is_positive())

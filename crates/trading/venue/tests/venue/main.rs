@@ -7,6 +7,7 @@ mod faults;
 mod fixture;
 mod futures;
 mod prices;
+mod recorded;
 mod relay;
 mod resolving;
 mod routes;

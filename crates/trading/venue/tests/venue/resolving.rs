@@ -106,7 +106,7 @@ async fn unreadable_open_order_is_skipped() {
     let by_hand = json!({"symbol": FOREIGN_SYMBOL, "side": "BUY", "type": "LIMIT", "timeInForce": "GTC", "quantity": "0.5", "price": "58000"});
     fixture.operate("POST", "/orders", by_hand).await;
     fixture.account.place(&fixture.limit_buy(1), OPEN_GATE).await;
-    let listed = fixture.account.open_orders().await.expect("one order can be read");
+    let listed = fixture.account.open_orders().await.expect("one order can be read").reports;
     assert_eq!(listed.iter().map(|report| report.symbol.as_str()).collect::<Vec<_>>(), ["BTCUSDT"]);
 }
 

@@ -85,7 +85,7 @@ async fn damaged_order_hides_no_other() {
     for seed in 0..SEEDS {
         let (rows, intact_ids) = damaged_list(order, &[], &mut StdRng::seed_from_u64(seed));
         exchange.answer("Orders?", 200, &rows);
-        let open = account.open_orders().await.unwrap();
+        let open = account.open_orders().await.unwrap().reports;
 
         // Nine ids are so many that the lookup reads a page of all orders.
         let found = account
@@ -257,7 +257,7 @@ async fn pending_leg_needs_no_quantity() {
     let mut pending = order(1);
     pending.as_object_mut().unwrap().remove("origQty");
     exchange.answer("openOrders", 200, &json!([pending]));
-    assert_eq!(account.open_orders().await.unwrap()[0].terms.as_ref().unwrap().quantity, None);
+    assert_eq!(account.open_orders().await.unwrap().reports[0].terms.as_ref().unwrap().quantity, None);
 }
 
 /// The fills of an order from smart order routing are at a path that this host answers with 404. The order
@@ -311,6 +311,6 @@ async fn external_order_keeps_its_client_id() {
         "price": "59000", "origQty": "1", "executedQty": "0", "status": "NEW"});
     exchange.answer("/api/v3/openOrders", 200, &json!([order]));
 
-    let listed = account.open_orders().await.unwrap().remove(0);
+    let listed = account.open_orders().await.unwrap().reports.remove(0);
     assert_eq!(listed.client_id, Some("x-old".parse().unwrap()));
 }

@@ -135,6 +135,14 @@ fn break_glass_cancels_without_cluster() {
             trader.attempt(&format!("venue show {bypass}")).await?.expect(1, "CHECK_FAILED")?.json()?;
         ensure!(shown[0]["balances"].is_null() && shown[0]["orders"][0]["price"] == "56000", "{shown}");
 
+        // An order whose row cannot be read may be one of the cluster.
+        let rewrite = json!({"rewrite": {"set": {"price": "NaN"}}});
+        let fault = json!({"on": "request", "match": {"path": "/api/v3/openOrders"}, "do": rewrite});
+        trader.control("/faults", &json!({"faults": [fault]})).await?;
+        let attempt = trader.attempt(&format!("venue cancel-all {bypass} --yes")).await?;
+        let failed = attempt.expect(7, "OUTCOME_UNKNOWN")?;
+        ensure!(failed.stdout.contains("an open order in BTCUSDT cannot be read"), "{failed:?}");
+
         drop(frozen);
         ensure_only_open(&trader, &by_hand).await
     });

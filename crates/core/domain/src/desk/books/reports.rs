@@ -89,17 +89,22 @@ fn add_evidence(desk: &mut DeskMut<'_>, mut order: Order, report: &Report) -> bo
     let takes_over = prices::is_dated(desk.view(), report)
         && is_orphaned(desk.view(), &order)
         && has_holder(desk.view(), &order);
-    let is_news = order.report(
+    let has_evidence = order.report(
         report,
         weight_of_bots(desk.view(), &order),
         desk.clock.serial,
         desk.clock.now,
         desk.clock.level,
     );
-    if takes_over {
+
+    // The report can have brought the terms by which the order is a trailing stop, so this comes after them.
+    let is_activation = order.lacks_activation(&report.fact);
+    order.is_activated |= is_activation;
+    if takes_over || is_activation {
         order.changed(desk.clock.serial, desk.clock.now);
     }
 
+    let is_news = has_evidence || is_activation;
     if is_news || takes_over {
         if desk.clock.level >= level::SHOWN_IS_NOT_ABSENT {
             order.drop_absence();
@@ -177,10 +182,13 @@ fn attribute(desk: DeskView<'_>, order: &mut Order, report: &Report) {
 /// again. A report that the feature level does not allow yet cannot be logged, and is no news.
 pub fn is_news(desk: DeskView<'_>, report: &Report) -> bool {
     let can_be_logged = (desk.clock.level >= level::UNICODE_NAMES || report.has_ascii_names())
-        && (desk.clock.level >= level::EXTERNAL_ORIGINS || !matches!(report.fact, Fact::Listed(_)));
+        && (desk.clock.level >= level::EXTERNAL_ORIGINS || !matches!(report.fact, Fact::Listed(_)))
+        && (desk.clock.level >= level::REPORTED_ACTIVATIONS || report.fact != Fact::Activated);
 
     // A report about an order that is not in memory is news, if the log can hold it.
-    can_be_logged && find_reported(desk, report).is_none_or(|order| order.is_news(report, desk.clock.level))
+    let changes =
+        |order: &Row| order.is_news(report, desk.clock.level) || order.lacks_activation(&report.fact);
+    can_be_logged && find_reported(desk, report).is_none_or(changes)
 }
 
 /// Returns whether a report needs no deduplication, because a second copy changes nothing.

@@ -5,8 +5,8 @@
 //! when the price falls back. The venue shows an activation price even for a stop that has trailed from the
 //! start, so an external or restored one becomes cover only in this way.
 //!
-//! Only a mark price that the venue has reported activates a stop. A peak between two logged prices is
-//! missed, and the stop then counts for less than it is.
+//! The venue reports the activation as a fact. A mark price that it has reported activates a stop too, which
+//! is the only way below feature level 8. A peak between two logged prices is missed then.
 //!
 //! A restored stop that trails may never be activated in the log, so it counts as the successor of the stop
 //! that its bot has given up for it. It must never hide the loss of a stop that has ended later.

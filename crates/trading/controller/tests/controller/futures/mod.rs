@@ -14,3 +14,4 @@ mod positions;
 mod settings;
 mod stops;
 mod take_over;
+mod unreadable_rows;

@@ -185,6 +185,27 @@ async fn unknown_stop_is_queried_at_once() {
     assert_eq!(harness.requests(&format!("GET {ALGO_ORDER}")).await, 1);
 }
 
+/// No logged price shows the peak, because the price returns at once.
+#[tokio::test(start_paused = true)]
+async fn short_peak_activates_trailing_stop() {
+    let harness = Harness::one_way_futures().await;
+    let stop = json!({"product": "futures", "algoType": "CONDITIONAL", "symbol": SYMBOL, "side": "SELL",
+        "type": "TRAILING_STOP_MARKET", "quantity": "1", "callbackRate": "5.00", "activatePrice": "102",
+        "workingType": "MARK_PRICE"});
+    harness.call_simulator("POST", "/orders", stop).await;
+
+    let has_kind = async |kind| {
+        let state = harness.leading().await.local();
+        state.orders().iter().any(|order| order.stop_kind() == Some(kind))
+    };
+    within(2, "its terms", async || has_kind(StopKind::Unactivated).await).await;
+
+    for price in ["103", "100"] {
+        harness.call_simulator("POST", "/futures/mark", json!({"symbol": SYMBOL, "price": price})).await;
+    }
+    within(1, "the activation", async || has_kind(StopKind::StopLoss).await).await;
+}
+
 /// A leveraged position needs its stop. So a lost lease and a mass cancel must both keep it, even without
 /// `keep_stops`.
 #[tokio::test(start_paused = true)]

@@ -170,6 +170,7 @@ pub(crate) fn algo_order(algo: &AlgoOrder) -> Value {
     };
     let mut value = terms(algo);
     extend(&mut value, actual);
+    value["isActivated"] = json!(algo.is_activated());
     value
 }
 

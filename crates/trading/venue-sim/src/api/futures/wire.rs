@@ -67,10 +67,8 @@ fn common(order: &Order) -> Value {
         "status": order.status.as_str(),
         "clientOrderId": order.client_order_id,
         "price": plain(order.price),
-        "avgPrice": average(order),
         "origQty": plain(order.quantity),
         "executedQty": plain(order.executed),
-        "cumQuote": plain(order.executed_quote),
         "timeInForce": order.time_in_force.as_str(),
         "type": present_type(order),
         "reduceOnly": order.terms.reduce_only,
@@ -91,6 +89,8 @@ fn common(order: &Order) -> Value {
 /// Formats an order as a query returns it.
 pub(crate) fn order(order: &Order) -> Value {
     let mut value = common(order);
+    let costs = json!({"avgPrice": average(order), "cumQuote": plain(order.executed_quote)});
+    extend(&mut value, costs);
     value["time"] = json!(order.created_ms);
     value
 }
@@ -112,7 +112,7 @@ pub(super) fn forced_order(forced: &Order) -> Value {
     value
 }
 
-/// Formats the answer to a new order or to a cancel.
+/// Formats the answer to a new order or to a cancel. Like Binance's, it has no average price and no cost.
 pub(super) fn changed(order: &Order) -> Value {
     let mut value = common(order);
     value["cumQty"] = json!(plain(order.executed));

@@ -265,6 +265,18 @@ mod tests {
     use super::*;
 
     #[test]
+    fn recorded_event_shows_its_fill() {
+        let event = include_bytes!("../../../tests/recorded/annium/spot-event-1-order-filled.json");
+        let Ok(Some(Event::Order(reports))) = convert("executionReport", event, &"main".parse().unwrap())
+        else {
+            panic!("no order")
+        };
+
+        let (_, fill) = reports.iter().flat_map(|report| report.trades()).next().unwrap();
+        assert_eq!([fill.quantity, fill.price].map(|it| it.to_string()), ["5.85000000", "1.19800000"]);
+    }
+
+    #[test]
     fn event_is_found_in_its_envelope() {
         let event = r#"{"E":7,"e":"balanceUpdate","B":[{"e":1}]}"#;
         let message = format!(r#"{{"subscriptionId":0,"event":{event}}}"#);

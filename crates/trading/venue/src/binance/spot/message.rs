@@ -18,8 +18,10 @@ use planted::Bug;
 use serde::Deserialize;
 
 use crate::binance::message::{InvalidMessage, NO_REASON, commission, fill_reports, parse, positive, side};
+use crate::binance::number::Number;
 use crate::binance::row::{self, Row};
 use crate::queries::{Holdings, Trade};
+use crate::unreadable::RowSubject;
 
 /// An order in the answer to a new order, to a cancel or to a query.
 #[derive(Clone, Debug, Deserialize)]
@@ -37,14 +39,14 @@ pub(super) struct OrderMessage {
     #[serde(rename = "type")]
     order_type: LeanString,
     time_in_force: Option<LeanString>,
-    price: LeanString,
+    price: Number,
     /// Missing or 0 in an order without one.
-    stop_price: Option<LeanString>,
+    stop_price: Option<Number>,
     trailing_delta: Option<u32>,
     /// Missing in a leg that takes its quantity from the fill of another order.
-    orig_qty: Option<LeanString>,
-    executed_qty: LeanString,
-    prevented_quantity: Option<LeanString>,
+    orig_qty: Option<Number>,
+    executed_qty: Number,
+    prevented_quantity: Option<Number>,
     status: LeanString,
     expiry_reason: Option<LeanString>,
     /// Only in an event, and in the answer to a query.
@@ -64,9 +66,9 @@ pub(super) struct OrderMessage {
 #[serde(rename_all = "camelCase")]
 struct OrderFill {
     trade_id: i64,
-    price: LeanString,
-    qty: LeanString,
-    commission: LeanString,
+    price: Number,
+    qty: Number,
+    commission: Number,
     commission_asset: Option<LeanString>,
 }
 
@@ -78,10 +80,10 @@ pub(super) struct TradeMessage {
     id: i64,
     allocation_type: Option<LeanString>,
     order_id: u64,
-    price: LeanString,
-    qty: LeanString,
-    quote_qty: Option<LeanString>,
-    commission: LeanString,
+    price: Number,
+    qty: Number,
+    quote_qty: Option<Number>,
+    commission: Number,
     commission_asset: Option<LeanString>,
     time: i64,
     is_buyer: Option<bool>,
@@ -112,17 +114,17 @@ pub(super) struct ExecutionReport {
     #[serde(rename = "f")]
     time_in_force: LeanString,
     #[serde(rename = "p")]
-    price: LeanString,
+    price: Number,
     #[serde(rename = "P")]
-    stop_price: Option<LeanString>,
+    stop_price: Option<Number>,
     #[serde(rename = "d")]
     trailing_delta: Option<u32>,
     #[serde(rename = "q")]
-    orig_qty: Option<LeanString>,
+    orig_qty: Option<Number>,
     #[serde(rename = "z")]
-    executed_qty: LeanString,
+    executed_qty: Number,
     #[serde(rename = "A")]
-    prevented_quantity: Option<LeanString>,
+    prevented_quantity: Option<Number>,
     #[serde(rename = "X")]
     status: LeanString,
     #[serde(rename = "eR")]
@@ -134,13 +136,13 @@ pub(super) struct ExecutionReport {
     #[serde(rename = "t")]
     trade_id: i64,
     #[serde(rename = "L")]
-    last_price: LeanString,
+    last_price: Number,
     #[serde(rename = "l")]
-    last_qty: LeanString,
+    last_qty: Number,
     #[serde(rename = "Y")]
-    last_quote_qty: Option<LeanString>,
+    last_quote_qty: Option<Number>,
     #[serde(rename = "n")]
-    commission: LeanString,
+    commission: Number,
     #[serde(rename = "N")]
     commission_asset: Option<LeanString>,
     #[serde(rename = "m")]
@@ -153,7 +155,7 @@ pub(super) struct BalanceUpdate {
     #[serde(rename = "a")]
     asset: String,
     #[serde(rename = "d")]
-    delta: String,
+    delta: Number,
     #[serde(rename = "T")]
     cleared_ms: Option<i64>,
     #[serde(rename = "E")]
@@ -181,13 +183,12 @@ pub(super) struct AccountMessage {
 #[derive(Clone, Debug, Deserialize)]
 struct BalanceMessage {
     asset: String,
-    free: String,
-    locked: String,
+    free: Number,
+    locked: Number,
 }
 
 impl AccountMessage {
-    /// Returns the account's number and balances. Leaves out balances that cannot be parsed: they are
-    /// unknown.
+    /// Returns the account's number and balances. A balance that cannot be parsed is unknown.
     pub(super) fn holdings(&self) -> Result<Holdings, InvalidMessage> {
         let mut holdings = Holdings {
             number: parse(&self.uid.to_string())?,
@@ -196,10 +197,12 @@ impl AccountMessage {
             positions: BTreeMap::new(),
             margins: None,
             updated_ms: self.updated_ms,
+            unreadable: Vec::new(),
         };
 
         for row in &self.balances {
             let Some((asset, free, total)) = row.parse().ok().and_then(BalanceMessage::amounts) else {
+                holdings.unreadable.extend(row.describe("asset", RowSubject::Balance));
                 continue;
             };
             holdings.free.insert(asset.clone(), free);
@@ -223,7 +226,7 @@ impl BalanceMessage {
 #[derive(Clone, Debug, Deserialize)]
 pub(super) struct PriceMessage {
     symbol: String,
-    price: String,
+    price: Number,
 }
 
 impl PriceMessage {

@@ -26,8 +26,8 @@ use crate::binance::transport::invalid_answer;
 use crate::exchange::ReadError;
 use crate::limits::PAGE_ROWS;
 use crate::queries::{
-    Holdings, IncomePage, OrderLookup, OrderQuery, Queries, Read, Resolution, SymbolRules, Trades,
-    TradesFrom, WalletHistory,
+    Holdings, IncomePage, OpenOrders, OrderLookup, OrderQuery, Queries, Read, Resolution, SymbolRules,
+    Trades, TradesFrom, WalletHistory,
 };
 use crate::settings::Settings;
 
@@ -57,7 +57,7 @@ impl Queries for Account {
         Box::pin(ready(Ok(None)))
     }
 
-    fn open_orders(&self) -> Read<'_, Vec<Report>> {
+    fn open_orders(&self) -> Read<'_, OpenOrders> {
         Box::pin(self.list_open_orders())
     }
 
@@ -115,14 +115,13 @@ impl Queries for Account {
 
 impl Account {
     /// Reports the open orders of all symbols.
-    async fn list_open_orders(&self) -> Result<Vec<Report>, ReadError> {
-        let open: Vec<Row> = self.session.read(OPEN_ORDERS, Vec::new()).await?;
-        let by_order =
-            row::convert(&open, OPEN_ORDERS, |order: OrderMessage| order.reports(&self.session.id));
+    async fn list_open_orders(&self) -> Result<OpenOrders, ReadError> {
+        let rows: Vec<Row> = self.session.read(OPEN_ORDERS, Vec::new()).await?;
 
-        let mut reports: Vec<Report> = by_order.into_iter().flatten().collect();
-        plant_misnaming(&mut reports);
-        Ok(reports)
+        let mut open = OpenOrders::default();
+        open.add(&rows, |order: OrderMessage| order.reports(&self.session.id));
+        plant_misnaming(&mut open.reports);
+        Ok(open)
     }
 
     /// Reads one page of trades, oldest first; `None` if Binance does not know the symbol.

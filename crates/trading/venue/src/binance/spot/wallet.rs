@@ -17,6 +17,7 @@ use tokio::time::{Instant, timeout_at};
 use super::account::Account;
 use super::errors;
 use crate::binance::message::{InvalidMessage, parse};
+use crate::binance::number::Number;
 use crate::binance::refusal::Refusal;
 use crate::binance::row::{self, Row};
 use crate::binance::session::Parameters;
@@ -63,7 +64,7 @@ struct History {
 #[serde(rename_all = "camelCase")]
 struct Deposit {
     coin: String,
-    amount: String,
+    amount: Number,
     status: u8,
     insert_time: Time,
     complete_time: Option<Time>,
@@ -74,8 +75,8 @@ struct Deposit {
 #[serde(rename_all = "camelCase")]
 struct Withdrawal {
     coin: String,
-    amount: String,
-    transaction_fee: Option<String>,
+    amount: Number,
+    transaction_fee: Option<Number>,
     status: u8,
     apply_time: Time,
     wallet_type: Option<u8>,
@@ -84,7 +85,7 @@ struct Withdrawal {
 #[derive(Deserialize)]
 struct WalletTransfer {
     asset: String,
-    amount: String,
+    amount: Number,
     #[serde(rename = "type")]
     direction: String,
     status: String,
@@ -97,9 +98,9 @@ struct WalletTransfer {
 struct ConvertTrade {
     order_status: String,
     from_asset: String,
-    from_amount: String,
+    from_amount: Number,
     to_asset: String,
-    to_amount: String,
+    to_amount: Number,
     create_time: Time,
 }
 
@@ -108,7 +109,7 @@ struct ConvertTrade {
 #[serde(rename_all = "camelCase")]
 struct Reward {
     asset: String,
-    amount: String,
+    amount: Number,
     div_time: Time,
     /// −1 for a debit, whatever the sign of the amount.
     direction: Option<i64>,
@@ -118,9 +119,9 @@ struct Reward {
 #[derive(Deserialize)]
 struct Conversion {
     #[serde(rename = "totalTransferedAmount")]
-    received: String,
+    received: Number,
     #[serde(rename = "totalServiceChargeAmount")]
-    fee: String,
+    fee: Number,
     #[serde(rename = "userAssetDribbletDetails")]
     parts: Vec<Row>,
 }
@@ -130,7 +131,7 @@ struct Conversion {
 struct Dust {
     from_asset: String,
     target_asset: Option<String>,
-    amount: String,
+    amount: Number,
     operate_time: Time,
 }
 

@@ -193,6 +193,26 @@ mod tests {
     }
 
     #[test]
+    fn recorded_events_show_fill_and_stop() {
+        let facts = |text: &str| {
+            let message: Value = serde_json::from_str(text).unwrap();
+            let Event::Order(reports) = event(message["e"].as_str().unwrap(), &message) else {
+                panic!("no order")
+            };
+            Vec::from_iter(reports.into_iter().map(|report| report.fact))
+        };
+
+        let filled = facts(include_str!("../../../tests/recorded/annium/futures-event-3-order-filled.json"));
+        let [Fact::Status { status: VenueStatus::Filled, .. }, Fact::Trades(trades)] = &filled[..] else {
+            panic!("{filled:?}")
+        };
+        assert_eq!(trades[0].1.commission.as_ref().unwrap().amount.to_string(), "0.00000325");
+
+        let stop = facts(include_str!("../../../tests/recorded/annium/futures-event-stop-new.json"));
+        assert!(matches!(stop[..], [Fact::Status { status: VenueStatus::Open, .. }]), "{stop:?}");
+    }
+
+    #[test]
     fn new_margin_type_changes_the_settings() {
         let update = |reason: &str| event("ACCOUNT_UPDATE", &json!({"a": {"m": reason}}));
         assert_eq!(update("MARGIN_TYPE_CHANGE"), Event::SettingsChanged);

@@ -12,6 +12,7 @@ use serde::Deserialize;
 
 use super::account::Account;
 use super::trades::TradeMessage;
+use crate::binance::number::Number;
 use crate::binance::transport::invalid_answer;
 use crate::exchange::ReadError;
 
@@ -31,7 +32,7 @@ pub(super) struct FeeSign(Mutex<Option<Convention>>);
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Rates {
-    maker_commission_rate: String,
+    maker_commission_rate: Number,
 }
 
 impl Account {

@@ -1,14 +1,13 @@
 //! The wallet, the positions and the margin figures of an account.
 //!
-//! A position that the list lacks is zero. So a row that cannot be parsed must never be skipped: it fails the
-//! read.
+//! A position that the list lacks is zero. So a row that cannot be parsed must never be skipped in silence.
 
 use std::collections::BTreeMap;
 
 use domain::limits::{DECIMAL_DIGITS_MAX, DECIMAL_SCALE_MAX};
 use domain::trading::futures::books::ShownPosition;
 use domain::trading::futures::margin::{AssetMargin, Margins, PositionMargin};
-use domain::{Asset, Decimal, Symbol};
+use domain::{Asset, Decimal};
 use futures_util::future::try_join;
 use serde::Deserialize;
 
@@ -16,9 +15,11 @@ use super::account::Account;
 use super::alias::alias_in;
 use super::order::position_side;
 use crate::binance::message::{InvalidMessage, parse};
+use crate::binance::number::Number;
 use crate::binance::row::Row;
 use crate::exchange::ReadError;
 use crate::queries::Holdings;
+use crate::unreadable::RowSubject;
 
 /// Version 3 has the same figures, but its alias may not identify the account.
 const BALANCES: &str = "/fapi/v2/balance";
@@ -28,26 +29,27 @@ const POSITIONS: &str = "/fapi/v3/positionRisk";
 #[serde(rename_all = "camelCase")]
 struct BalanceMessage {
     asset: String,
-    balance: String,
-    available_balance: String,
+    balance: Number,
+    available_balance: Number,
     update_time: Option<i64>,
 }
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct PositionMessage {
+    symbol: String,
     position_side: String,
-    position_amt: String,
-    entry_price: String,
-    mark_price: String,
-    un_realized_profit: String,
+    position_amt: Number,
+    entry_price: Number,
+    mark_price: Number,
+    un_realized_profit: Number,
     /// 0 if no price liquidates the position.
-    liquidation_price: String,
+    liquidation_price: Number,
     margin_asset: String,
     /// 0 with cross margin.
-    isolated_margin: String,
-    position_initial_margin: String,
-    maint_margin: String,
+    isolated_margin: Number,
+    position_initial_margin: Number,
+    maint_margin: Number,
     update_time: Option<i64>,
 }
 
@@ -66,23 +68,19 @@ impl Account {
             positions: BTreeMap::new(),
             margins: None,
             updated_ms: None,
+            unreadable: Vec::new(),
         };
         let mut margins = Margins { venue_ms, assets: BTreeMap::new(), positions: BTreeMap::new() };
 
-        // A balance that cannot be parsed is left out, which makes it unknown.
         for row in &balances {
-            if let Ok(balance) = row.parse::<BalanceMessage>() {
-                let _ = balance.add_to(&mut holdings, &mut margins);
+            if row.parse().and_then(|it: BalanceMessage| it.add_to(&mut holdings, &mut margins)).is_err() {
+                holdings.unreadable.extend(row.describe("asset", RowSubject::Balance));
             }
         }
-
-        // A position that is left out would count as zero, so it fails the read, unless no desk can have its
-        // symbol.
         for row in &positions {
-            let Some(symbol) = row.symbol()? else { continue };
-            let unreadable = |InvalidMessage| row.unreadable();
-            let position: PositionMessage = row.parse().map_err(unreadable)?;
-            position.add_to(symbol, &mut holdings, &mut margins).map_err(unreadable)?;
+            if row.parse().and_then(|it: PositionMessage| it.add_to(&mut holdings, &mut margins)).is_err() {
+                holdings.unreadable.extend(row.describe("symbol", RowSubject::Position));
+            }
         }
 
         // Binance lists every asset that could be a margin. Only those in use are kept.
@@ -115,12 +113,8 @@ impl BalanceMessage {
 impl PositionMessage {
     /// Enters an open position, and adds its unrealised profit and its maintenance margin to the figures of
     /// its margin asset.
-    fn add_to(
-        &self,
-        symbol: Symbol,
-        holdings: &mut Holdings,
-        margins: &mut Margins,
-    ) -> Result<(), InvalidMessage> {
+    fn add_to(&self, holdings: &mut Holdings, margins: &mut Margins) -> Result<(), InvalidMessage> {
+        let name = (parse(&self.symbol)?, position_side(&self.position_side)?);
         holdings.updated_ms = holdings.updated_ms.max(self.update_time);
 
         // A symbol with open orders has a row even without a position.
@@ -144,7 +138,6 @@ impl PositionMessage {
             asset.maintenance_margin = sum(asset.maintenance_margin, margin.maintenance_margin)?;
         }
 
-        let name = (symbol, position_side(&self.position_side)?);
         let shown =
             ShownPosition { quantity, entry_price: margin.entry_price, mark_price: margin.mark_price };
         holdings.positions.insert(name.clone(), shown);

@@ -12,6 +12,7 @@ use super::history::{HISTORY_MS, Page};
 use super::stop::number;
 use crate::binance::absence::READ_LAG_MS;
 use crate::binance::message::{InvalidMessage, parse};
+use crate::binance::number::Number;
 use crate::binance::row::{self, Row};
 use crate::binance::transport::invalid_answer;
 use crate::exchange::ReadError;
@@ -37,7 +38,7 @@ struct IncomeMessage {
     income_type: String,
     /// A number or a text. The funding of both legs of a hedge can have the same.
     tran_id: Value,
-    income: String,
+    income: Number,
     asset: String,
     /// Empty in a transfer.
     symbol: Option<String>,

@@ -13,6 +13,7 @@ use serde_json::Value;
 use super::errors::NO_SUCH_SYMBOL;
 use super::placement::{POST_ONLY, type_name};
 use crate::adapter::Quotes;
+use crate::binance::number::Number;
 use crate::binance::quotes::{self, with_book};
 use crate::binance::refusal::is_refused_with;
 use crate::binance::row::Row;
@@ -102,7 +103,7 @@ async fn mark_row(transport: &Transport, symbol: &Symbol) -> Result<Option<Row>,
 /// Returns the symbol and the mark price in a row; `None` if it cannot be parsed, or if the price is not
 /// above zero.
 fn mark_price(row: &Row) -> Option<(Symbol, Decimal)> {
-    let price: Decimal = row.field::<String>("markPrice")?.parse().ok()?;
+    let price: Decimal = row.field::<Number>("markPrice")?.parse().ok()?;
     let symbol = row.field::<String>("symbol")?.parse().ok()?;
     price.is_positive().then_some((symbol, price))
 }

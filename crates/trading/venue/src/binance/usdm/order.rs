@@ -17,6 +17,7 @@ use serde_json::Value;
 use super::placement::{POST_ONLY, TRAILING_STOP, UNTIL_DATE, WITH_POSITION, trailing_type, type_name};
 use super::stop::number;
 use crate::binance::message::{InvalidMessage, NO_REASON, parse, positive, side};
+use crate::binance::number::Number;
 use crate::exchange::AmendRequest;
 
 pub(super) const ORDER: &str = "/fapi/v1/order";
@@ -44,7 +45,7 @@ pub(super) struct OrderMessage {
     #[serde(flatten)]
     terms: TermsMessage,
     #[serde(alias = "z")]
-    executed_qty: String,
+    executed_qty: Number,
     #[serde(alias = "X")]
     status: String,
     /// Only in the answer to a query.
@@ -74,15 +75,15 @@ pub(super) struct TermsMessage {
     time_in_force: Option<String>,
     /// 0 in a market order.
     #[serde(alias = "p")]
-    price: Option<String>,
+    price: Option<Number>,
     /// 0 in a stop that closes the position.
     #[serde(alias = "origQty", alias = "q")]
-    quantity: Option<String>,
+    quantity: Option<Number>,
     /// Only in a stop. The order that it triggers has `stop_price` instead, which is 0 in any other order.
     #[serde(alias = "tp")]
-    trigger_price: Option<String>,
+    trigger_price: Option<Number>,
     #[serde(alias = "sp")]
-    stop_price: Option<String>,
+    stop_price: Option<Number>,
     #[serde(alias = "R")]
     reduce_only: Option<bool>,
     #[serde(alias = "cp")]
@@ -93,10 +94,8 @@ pub(super) struct TermsMessage {
     #[serde(default, alias = "gtd")]
     good_till_date: Value,
     /// Only in a trailing stop, and not in its events: the delta in percent, and the activation price.
-    #[serde(default)]
-    callback_rate: Value,
-    #[serde(default)]
-    activate_price: Value,
+    callback_rate: Option<Number>,
+    activate_price: Option<Number>,
 }
 
 impl OrderMessage {
@@ -221,9 +220,13 @@ impl TermsMessage {
         })
     }
 
+    pub(super) fn is_trailing(&self) -> bool {
+        self.order_type == TRAILING_STOP
+    }
+
     /// Returns whether these are the terms of a trailing stop without its delta, as its events have them.
     pub(super) fn lacks_trailing_delta(&self) -> bool {
-        self.order_type == TRAILING_STOP && self.trailing_delta_bps().is_none()
+        self.is_trailing() && self.trailing_delta_bps().is_none()
     }
 
     fn type_and_stop_price(&self) -> Result<(Option<OrderType>, Option<Decimal>), InvalidMessage> {
@@ -232,8 +235,8 @@ impl TermsMessage {
         if self.lacks_trailing_delta() {
             return Ok((None, None));
         }
-        if self.order_type == TRAILING_STOP {
-            let activation_price = amount(self.activate_price.as_str())?;
+        if self.is_trailing() {
+            let activation_price = amount(self.activate_price.as_deref())?;
             return Ok((Some(trailing_type(activation_price.is_some())), activation_price));
         }
 
@@ -249,9 +252,9 @@ impl TermsMessage {
     }
 
     fn trailing_delta_bps(&self) -> Option<u32> {
-        let percent: f64 = self.callback_rate.as_str()?.parse().ok()?;
+        let percent: f64 = self.callback_rate.as_deref()?.parse().ok()?;
         let delta_bps = (percent * 100.0).round() as u32;
-        (self.order_type == TRAILING_STOP && delta_bps > 0).then_some(delta_bps)
+        (self.is_trailing() && delta_bps > 0).then_some(delta_bps)
     }
 }
 

@@ -23,8 +23,8 @@ use crate::binance::search::OrderPaths;
 use crate::exchange::ReadError;
 use crate::limits::PAGE_ROWS;
 use crate::queries::{
-    Holdings, IncomePage, OrderLookup, OrderQuery, Queries, Read, Resolution, SymbolRules, Trades,
-    TradesFrom, WalletHistory,
+    Holdings, IncomePage, OpenOrders, OrderLookup, OrderQuery, Queries, Read, Resolution, SymbolRules,
+    Trades, TradesFrom, WalletHistory,
 };
 use crate::settings::Settings;
 
@@ -50,7 +50,7 @@ impl Queries for Account {
         Box::pin(async move { self.read_former_alias(number).await.map(Some) })
     }
 
-    fn open_orders(&self) -> Read<'_, Vec<Report>> {
+    fn open_orders(&self) -> Read<'_, OpenOrders> {
         Box::pin(self.list_open_orders())
     }
 
@@ -102,17 +102,17 @@ impl Queries for Account {
 
 impl Account {
     /// Reports the open stops and orders of all symbols.
-    async fn list_open_orders(&self) -> Result<Vec<Report>, ReadError> {
+    async fn list_open_orders(&self) -> Result<OpenOrders, ReadError> {
         // A stop that triggers between the two answers can be in neither. The caller looks up every order
         // that a list lacks.
         let session = &self.session;
         let (stops, orders): (Vec<Row>, Vec<Row>) =
             try_join(session.read(OPEN_STOPS, Vec::new()), session.read(OPEN_ORDERS, Vec::new())).await?;
 
-        let account = &self.session.id;
-        let stops = row::convert(&stops, OPEN_STOPS, |stop: StopMessage| stop.reports(account));
-        let orders = row::convert(&orders, OPEN_ORDERS, |order: OrderMessage| order.reports(account));
-        Ok(stops.into_iter().chain(orders).flatten().collect())
+        let mut open = OpenOrders::default();
+        open.add(&stops, |stop: StopMessage| stop.reports(&session.id));
+        open.add(&orders, |order: OrderMessage| order.reports(&session.id));
+        Ok(open)
     }
 
     /// Returns the status of some of these orders and stops. The caller must ask again for the others.

@@ -36,6 +36,8 @@ pub(super) struct StopMessage {
     /// The id of the triggered order, as a text. It is empty or missing before the trigger.
     #[serde(default, alias = "ai")]
     actual_order_id: Value,
+    #[serde(alias = "ia")]
+    is_activated: Option<bool>,
     /// Not in an event.
     #[serde(rename = "createTime")]
     pub(super) created_ms: Option<i64>,
@@ -76,7 +78,8 @@ impl StopMessage {
         number(&self.actual_order_id).filter(|id| *id > 0)
     }
 
-    /// Reports the stop under its own id. Its triggered order needs a report of its own.
+    /// Reports the stop under its own id, then its activation if it trails. Its triggered order needs a
+    /// report of its own.
     pub(super) fn reports(&self, account: &AccountId) -> Result<Vec<Report>, InvalidMessage> {
         let reason = Text::new(self.reason.as_deref().filter(|text| !text.is_empty()).unwrap_or(NO_REASON));
         let status = |status| Fact::Status { status, cumulative: Decimal::ZERO };
@@ -100,7 +103,12 @@ impl StopMessage {
 
         let of_stop =
             report(account, parse(&self.symbol)?, &self.client_algo_id, stop_id(self.algo_id)?, fact);
-        Ok(vec![Report { venue_ms, terms: Some(self.terms.terms()?), ..of_stop }])
+        let status = Report { venue_ms, terms: Some(self.terms.terms()?), ..of_stop };
+
+        let is_trailing =
+            self.algo_status == "NEW" && self.terms.is_trailing() && self.is_activated == Some(true);
+        let activation = is_trailing.then(|| Report { fact: Fact::Activated, ..status.clone() });
+        Ok([status].into_iter().chain(activation).collect())
     }
 }
 

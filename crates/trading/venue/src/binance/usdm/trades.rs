@@ -17,6 +17,7 @@ use super::history::{HISTORY_MS, Page, SPAN_MS};
 use super::order::position_side;
 use crate::binance::absence::READ_LAG_MS;
 use crate::binance::message::{InvalidMessage, commission, parse, side};
+use crate::binance::number::Number;
 use crate::binance::row::{self, Row};
 use crate::exchange::{ReadError, Signal};
 use crate::limits::{CURSOR_AGE_MAX, EXCHANGE_TIME_MS_MAX, PAGE_ROWS};
@@ -45,14 +46,14 @@ pub(super) struct TradeMessage {
     #[serde(alias = "ps")]
     position_side: String,
     #[serde(alias = "L")]
-    price: String,
+    price: Number,
     #[serde(alias = "l")]
-    pub(super) qty: String,
+    pub(super) qty: Number,
     #[serde(alias = "rp")]
-    realized_pnl: Option<String>,
+    realized_pnl: Option<Number>,
     /// An event has neither if there is no fee.
     #[serde(alias = "n")]
-    pub(super) commission: Option<String>,
+    pub(super) commission: Option<Number>,
     #[serde(alias = "N")]
     commission_asset: Option<String>,
     #[serde(alias = "m")]

@@ -57,20 +57,6 @@ async fn holdings_have_positions_and_margins() {
     assert!(margins.positions[&position].liquidation_price > Some(parsed("61000")));
 }
 
-/// A position that is left out would count as zero, so a row that cannot be parsed must fail the read. The
-/// exchange has answered, so the error has no health signal.
-#[tokio::test(start_paused = true)]
-async fn unreadable_position_is_never_zero() {
-    let (exchange, account) = Canned::start_with(Adapter::BinanceUsdm, "http://primary").await;
-    exchange.answer(
-        "/balance",
-        200,
-        &json!([{"accountAlias": "SgsR", "asset": "USDT", "balance": "1", "availableBalance": "1"}]),
-    );
-    exchange.answer("/positionRisk", 200, &json!([{"symbol": "BTCUSDT", "positionAmt": 1}]));
-    assert_eq!(account.holdings().await.unwrap_err().signal, Signal::None);
-}
-
 /// A symbol that is left out would show no difference from the desk file, so an unknown margin type must fail
 /// the read.
 #[tokio::test(start_paused = true)]
@@ -143,7 +129,7 @@ async fn countdown_cancels_unless_ended() {
             accepted(fixture.account.set_countdown(&symbol, Duration::from_secs(span_s), OPEN_GATE).await);
         }
         sleep(Duration::from_secs(61)).await;
-        assert_eq!(fixture.account.open_orders().await.unwrap().len(), open_orders);
+        assert_eq!(fixture.account.open_orders().await.unwrap().reports.len(), open_orders);
     }
 }
 

@@ -65,7 +65,7 @@ async fn answer_event_and_list_show_conditions() {
         let placement = Placement { timestamp_ms: fixture.now_ms(), ..placement };
         let answered = fixture.place(&placement).await.remove(0);
         let announced = reports(&mut events).await.remove(0);
-        let mut open = fixture.account.open_orders().await.unwrap().into_iter();
+        let mut open = fixture.account.open_orders().await.unwrap().reports.into_iter();
         let listed = open.find(|report| report.order == answered.order).unwrap();
 
         for report in [answered, announced, listed] {
@@ -104,7 +104,7 @@ async fn event_keeps_terms_of_trailing_stop() {
     let by_hand = json!({"product": "futures", "algoType": "CONDITIONAL", "symbol": "BTCUSDT", "side": "SELL",
         "type": "TRAILING_STOP_MARKET", "quantity": "0.01", "callbackRate": "1.5", "activatePrice": "61000"});
     fixture.operate("/orders", by_hand).await;
-    let listed = fixture.account.open_orders().await.unwrap().remove(0);
+    let listed = fixture.account.open_orders().await.unwrap().reports.remove(0);
     assert_eq!(listed.terms.unwrap().conditions.trailing_delta_bps, Some(150));
 
     let mut events = fixture.account.events().await.unwrap();

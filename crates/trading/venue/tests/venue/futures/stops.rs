@@ -23,7 +23,7 @@ async fn stop_is_listed_and_canceled() {
     let stop = fixture.stop(1);
     assert_eq!(summary(&fixture.place(&stop).await), ["stop Open"]);
     fixture.place(&fixture.limit_buy(2)).await;
-    assert_eq!(summary(&fixture.account.open_orders().await.unwrap()), ["stop Open", "Open"]);
+    assert_eq!(summary(&fixture.account.open_orders().await.unwrap().reports), ["stop Open", "Open"]);
 
     let reports = accepted(fixture.account.cancel(&order_ref(&stop), Serial(3), OPEN_GATE).await);
     assert_eq!(summary(&reports), ["stop Canceled", "stop Done"]);
@@ -130,10 +130,10 @@ async fn external_stop_is_canceled_by_report() {
         "type": "STOP_MARKET", "quantity": "0.01", "triggerPrice": "55000"});
     fixture.operate("/orders", by_hand).await;
 
-    let listed = fixture.account.open_orders().await.unwrap().remove(0);
+    let listed = fixture.account.open_orders().await.unwrap().reports.remove(0);
     let reports = accepted(fixture.account.cancel(&OrderRef::of_report(&listed), Serial(1), OPEN_GATE).await);
     assert!(matches!(listed.order, OrderName::Venue(_)) && reports[0].order == listed.order, "{reports:?}");
-    assert_eq!(fixture.account.open_orders().await.unwrap(), []);
+    assert_eq!(fixture.account.open_orders().await.unwrap().reports, []);
 }
 
 /// Has another program place a stop with the client id `old-stop`, and triggers it. Its order rests. Returns
@@ -142,7 +142,7 @@ async fn triggered_external_stop(fixture: &Fixture) -> OrderRef {
     let by_hand = json!({"product": "futures", "algoType": "CONDITIONAL", "symbol": "BTCUSDT", "side": "SELL",
         "type": "STOP", "quantity": "0.01", "triggerPrice": "55000", "price": "61000", "clientAlgoId": "old-stop"});
     fixture.operate("/orders", by_hand).await;
-    let listed = fixture.account.open_orders().await.expect("the exchange answers").remove(0);
+    let listed = fixture.account.open_orders().await.expect("the exchange answers").reports.remove(0);
 
     fixture.operate("/futures/trigger", json!({"symbol": "BTCUSDT", "client_algo_id": "old-stop"})).await;
     OrderRef::of_report(&listed)

@@ -1,0 +1,57 @@
+//! A row of the exchange that cannot be read is a problem, and affects only its own symbol.
+
+use std::time::Duration;
+
+use controller::NoteKind;
+use domain::orders::PositionSide;
+use domain::trading::Subject;
+use serde_json::json;
+use tokio::time::sleep;
+
+use super::harness::SYMBOL;
+use crate::harness::{Harness, parse};
+use crate::symbols::within;
+
+/// Returns an account with a long position whose row has no valid entry price.
+async fn with_unreadable_position() -> Harness {
+    let mut harness = Harness::one_way_futures().await;
+    harness.place_and_fill_with(|_| ()).await;
+
+    let rewrite = json!({"rewrite": {"set": {"entryPrice": "NaN"}}});
+    let matched = json!({"path": "/fapi/v3/positionRisk"});
+    let fault = json!({"on": "request", "match": matched, "count": null, "do": rewrite});
+    harness.call_simulator("POST", "/faults", json!({"faults": [fault]})).await;
+    harness
+}
+
+#[tokio::test(start_paused = true)]
+async fn unreadable_position_closes_nothing() {
+    let mut harness = with_unreadable_position().await;
+    harness.fail_over().await;
+    sleep(Duration::from_secs(60)).await;
+
+    let note = harness.note_text(NoteKind::RowsUnreadable).await.unwrap();
+    assert!(
+        note.contains(&format!("a position in {SYMBOL} cannot be read")) && note.contains("NaN"),
+        "{note}"
+    );
+    assert!(harness.is_all_open().await && harness.symbol_findings().await.is_empty());
+
+    // The report must not agree on a position that was not compared.
+    let books = harness.leading().await.local().trading().journal.books.values().next().cloned().unwrap();
+    assert_eq!(books.compared.unwrap().pending_symbols, [parse(SYMBOL)].into());
+
+    harness.call_simulator("DELETE", "/faults", json!(null)).await;
+    within(35, "its end", async || harness.note_text(NoteKind::RowsUnreadable).await.is_none()).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn flatten_closes_unreadable_position() {
+    let harness = with_unreadable_position().await;
+    harness.quote("futures", SYMBOL, "BUY", "10", "98").await;
+
+    harness.flatten(Subject::All).await;
+    within(3, "the close", async || harness.futures_position(SYMBOL, PositionSide::Both).await.is_zero())
+        .await;
+    assert_eq!(harness.until_flattened().await, [""; 0]);
+}
