@@ -77,6 +77,16 @@ fn id_beyond_skew_is_another_trade() {
 }
 
 #[test]
+fn other_quantity_and_time_is_another_trade() {
+    let entry = trade(1, 150_000, 1);
+    for (later_ms, wrong) in [(0, vec![entry.clone()]), (1, vec![])] {
+        let row = trade(1, 150_000 + domain::limits::SAME_TRADE_MS as i64 + later_ms, 2);
+        let differences = compare_trades(std::slice::from_ref(&entry), std::slice::from_ref(&row), PERIOD);
+        assert_eq!(differences.corrections, [Difference { missing: Some(row), wrong }]);
+    }
+}
+
+#[test]
 fn both_sides_of_self_trade_count() {
     let mut other_side = trade(1, 150_000, 1);
     other_side.change.fill.as_mut().unwrap().venue_order_id = name("8");

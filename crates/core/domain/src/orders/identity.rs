@@ -1,8 +1,9 @@
 //! Tells an order from a later one with the same id at the venue. A venue that was reset uses its ids again,
 //! and the old order must not get the fills of the new one.
 
+use crate::Decimal;
 use crate::limits::{SAME_TRADE_MS, TRADE_TIME_SKEW_MS_MAX};
-use crate::orders::fill::FillKey;
+use crate::orders::fill::{Fill, FillKey};
 use crate::orders::id::ClientOrderId;
 use crate::orders::intent::Side;
 use crate::orders::order::Order;
@@ -14,6 +15,7 @@ use crate::trading::Market;
 pub struct SeenTrade<'a> {
     pub key: &'a FillKey,
     pub side: Option<Side>,
+    pub quantity: Decimal,
     pub venue_ms: Option<i64>,
     pub is_bust: bool,
 }
@@ -46,6 +48,7 @@ impl Order {
             self.contradicts_trade(SeenTrade {
                 key,
                 side: None,
+                quantity: fill.quantity,
                 venue_ms: fill.venue_ms,
                 is_bust: fill.is_bust,
             })
@@ -54,14 +57,22 @@ impl Order {
     }
 
     /// Returns whether a trade that has this order's id at the venue must be one of another order.
-    pub fn contradicts_trade(&self, SeenTrade { key, side, venue_ms, is_bust }: SeenTrade<'_>) -> bool {
+    pub fn contradicts_trade(&self, trade: SeenTrade<'_>) -> bool {
+        let SeenTrade { key, side, quantity, venue_ms, is_bust } = trade;
         let has_other_side = self.side().zip(side).is_some_and(|(ordered, traded)| ordered != traded);
         let is_long_after = |known_ms: i64| venue_ms > Some(known_ms.saturating_add(TRADE_TIME_SKEW_MS_MAX));
 
         // Only a bust comes after the last fill.
         let filled_ms = self.venue.venue_ms.filter(|_| self.venue.ends.filled && !is_bust);
-        let same_id_ms = self.venue.fills.get(key).and_then(|fill| fill.venue_ms);
 
-        has_other_side || filled_ms.is_some_and(is_long_after) || same_id_ms.is_some_and(is_long_after)
+        // Two reports of one trade can differ in its time or in its quantity, but not in both.
+        let is_other_fill = |known: &Fill| {
+            let is_later = |known_ms: i64| venue_ms > Some(known_ms.saturating_add_unsigned(SAME_TRADE_MS));
+            known.venue_ms.is_some_and(|ms| is_long_after(ms) || is_later(ms) && known.quantity != quantity)
+        };
+
+        has_other_side
+            || filled_ms.is_some_and(is_long_after)
+            || self.venue.fills.get(key).is_some_and(is_other_fill)
     }
 }

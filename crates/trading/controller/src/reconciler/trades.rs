@@ -281,6 +281,7 @@ impl Reconciler<'_> {
             only.contradicts_trade(SeenTrade {
                 key,
                 side: *side,
+                quantity: fill.quantity,
                 venue_ms: fill.venue_ms,
                 is_bust: fill.is_bust,
             })

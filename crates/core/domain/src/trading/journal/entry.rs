@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use super::lot::{Effect, Lot};
 use super::progress::List;
-use crate::limits::{ENTRY_BYTES, SUM_BYTES, TRADE_TIME_SKEW_MS_MAX};
+use crate::limits::{ENTRY_BYTES, SAME_TRADE_MS, SUM_BYTES, TRADE_TIME_SKEW_MS_MAX};
 use crate::orders::OrderId;
 use crate::trading::execution::ExecutionChange;
 use crate::trading::futures::income::Income;
@@ -220,9 +220,11 @@ impl Trade {
     }
 
     /// Returns whether the two have the same ids, at times that are close enough for one trade. The ids alone
-    /// prove nothing, because an exchange that was reset uses them again.
+    /// prove nothing, because an exchange that was reset uses them again. With two quantities the times must
+    /// be closer still.
     pub fn is_same_trade(&self, other: &Self) -> bool {
-        let skew_ms = TRADE_TIME_SKEW_MS_MAX.unsigned_abs();
+        let has_same_quantity = self.change.execution.quantity == other.change.execution.quantity;
+        let skew_ms = if has_same_quantity { TRADE_TIME_SKEW_MS_MAX.unsigned_abs() } else { SAME_TRADE_MS };
         self.change.fill == other.change.fill && self.venue_ms.abs_diff(other.venue_ms) <= skew_ms
     }
 

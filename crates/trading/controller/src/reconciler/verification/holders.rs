@@ -178,8 +178,13 @@ impl Reconciler<'_> {
 /// or room for it.
 fn explains(order: &Order, trade: &Trade) -> bool {
     let ExecutionChange { execution, fill: Some(key), is_bust, .. } = &trade.change else { return false };
-    let seen =
-        SeenTrade { key, side: Some(execution.side), venue_ms: Some(trade.venue_ms), is_bust: *is_bust };
+    let seen = SeenTrade {
+        key,
+        side: Some(execution.side),
+        quantity: execution.quantity,
+        venue_ms: Some(trade.venue_ms),
+        is_bust: *is_bust,
+    };
     if *order.symbol() != execution.key.symbol || order.contradicts_trade(seen) {
         return false;
     }
