@@ -560,7 +560,10 @@ mod tests {
 
     #[test]
     fn only_positive_prices_are_returned() {
-        let price = |text: &str| PriceMessage { symbol: "BTCUSDT".into(), price: text.into() }.price();
+        let price = |text: &str| {
+            let row = serde_json::json!({"symbol": "BTCUSDT", "price": text});
+            PriceMessage::deserialize(row).unwrap().price()
+        };
         assert_eq!(
             price("60000.10000000").map(|(_, price)| price.to_string()),
             Some("60000.10000000".into())
