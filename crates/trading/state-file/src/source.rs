@@ -42,8 +42,7 @@ pub(crate) struct Source {
 struct Events {
     /// The kinds of those that concern the file.
     kinds: Vec<ReadFlags>,
-    /// Whether any concerns the write-ahead log beside it.
-    has_wal: bool,
+    is_wal_written: bool,
 }
 
 /// The last write to a file that is no database.
@@ -198,9 +197,10 @@ impl Source {
 
     /// Updates the state of the file from the pending events. Returns whether any concerned the file.
     fn take_events(&mut self) -> Result<bool, Error> {
-        let Events { kinds, has_wal } = self.pending_events().map_err(Error::at(self.file.directory()))?;
+        let Events { kinds, is_wal_written } =
+            self.pending_events().map_err(Error::at(self.file.directory()))?;
         if let Some(database) = &mut self.database {
-            if has_wal {
+            if is_wal_written {
                 database.note_wal_write();
             }
             if kinds.iter().any(|kind| kind.contains(ReadFlags::MODIFY)) {
@@ -247,7 +247,8 @@ impl Source {
                     if ending == Some(b"") || event.events().contains(ReadFlags::QUEUE_OVERFLOW) {
                         events.kinds.push(event.events());
                     }
-                    events.has_wal |= ending == Some(WAL.as_bytes());
+                    events.is_wal_written |=
+                        ending == Some(WAL.as_bytes()) && event.events().contains(ReadFlags::MODIFY);
                 }
                 Err(Errno::AGAIN) => return Ok(events),
                 Err(Errno::INTR) => {}

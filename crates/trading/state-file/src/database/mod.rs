@@ -22,8 +22,8 @@ use std::time::Instant;
 
 use rustix::process::{Flock, FlockType, fcntl_getlk};
 
-use self::snapshot::MAGIC;
 pub(crate) use self::snapshot::Snapshot;
+use self::snapshot::{MAGIC, MODE_BYTES, WITH_WAL};
 use self::wal::Wal;
 use crate::Error;
 use crate::limits::{FILES_BYTES_MAX, LOCKED_QUIET};
@@ -84,44 +84,59 @@ impl Database {
         self.is_wal_written = true;
     }
 
-    /// Returns whether anything was committed since the last call. The first call finds a change. Fails
-    /// rather than wait for the end of a commit, because the bot's requests wait for this call.
+    /// Returns whether anything was committed since the last call. The first call finds a change. Fails if
+    /// that is unknown, as in the middle of a commit, because the bot's requests wait for this call.
     pub(crate) fn has_changed(&mut self) -> Result<bool, Error> {
         if !self.is_file_written && !self.is_wal_written {
             return Ok(false);
         }
-        self.follow_wal().map_err(Error::at(&self.file.path))?;
+        let path = self.file.path.clone();
+        self.follow_wal().map_err(Error::at(&path))?;
 
-        let has_changed = if self.wal.as_ref().is_some_and(Wal::has_commit) {
-            // A checkpoint writes to the file too, and commits nothing.
-            self.has_new_commit
-        } else if self.transaction().map_err(Error::at(&self.file.path))? == Transaction::None {
-            self.has_new_commit || self.is_file_written
+        let header = read_start(&path, MODE_BYTES.end).map_err(Error::at(&path))?.unwrap_or_default();
+        let has_changed = if header.get(MODE_BYTES) == Some(WITH_WAL) {
+            self.has_commit_in_wal_mode()
+        } else if self.transaction().map_err(Error::at(&path))? == Transaction::None {
+            Some(self.has_new_commit || self.is_file_written)
         } else {
-            return Err(Error::Busy { path: self.file.path.clone() });
+            return Err(Error::Busy { path });
         };
 
         (self.is_file_written, self.is_wal_written, self.has_new_commit) = (false, false, false);
-        Ok(has_changed)
+        has_changed.ok_or(Error::Busy { path })
+    }
+
+    /// Returns whether the log has got a commit; `None` if that is unknown. A write to the file itself is
+    /// only a checkpoint, which a bot also makes when it ends without having recorded its last order.
+    fn has_commit_in_wal_mode(&self) -> Option<bool> {
+        let is_emptied = self.is_file_written && !self.wal.as_ref().is_some_and(Wal::has_commit);
+        if self.has_new_commit || !is_emptied || !self.is_wal_written {
+            return Some(self.has_new_commit);
+        }
+
+        // A log that is gone was written by a commit. One that is empty may only have been truncated.
+        (!self.file.beside(WAL).exists()).then_some(true)
     }
 
     /// Copies the files; `None` if the bot is in the middle of a change that the copy could not undo.
     pub(crate) fn snapshot(&mut self) -> Result<Option<Snapshot>, Error> {
         let path = self.file.path.clone();
+        let length = self.file.length()?.unwrap_or_default();
+        let pages = read_start(&path, FILES_BYTES_MAX).map_err(Error::at(&path))?.unwrap_or_default();
+
+        // The log comes second, because it must have every page that a checkpoint has brought into the file.
         self.follow_wal().map_err(Error::at(&path))?;
 
-        let bytes = self.file.length()?.max(self.wal.as_ref().map(Wal::database_bytes)).unwrap_or_default();
+        // Until the next checkpoint, the file can be larger or smaller than the database.
+        let bytes = self.wal.as_ref().filter(|wal| wal.has_commit()).map_or(length, Wal::database_bytes);
         if bytes > FILES_BYTES_MAX {
             return Err(Error::TooLarge { path, bytes });
         }
-        self.copy_files().map_err(Error::at(&path))
+        self.add_side_file(pages).map_err(Error::at(&path))
     }
 
-    fn copy_files(&mut self) -> io::Result<Option<Snapshot>> {
-        let mut pages = std::fs::read(&self.file.path)?;
-
-        // A checkpoint that has ended just before the read can have brought later commits into the file.
-        self.follow_wal()?;
+    /// Completes a copy of the file with its log or its journal.
+    fn add_side_file(&self, mut pages: Vec<u8>) -> io::Result<Option<Snapshot>> {
         if let Some(wal) = &self.wal {
             return Ok(wal.apply_to(&mut pages)?.then_some(Snapshot { pages, journal: None }));
         }

@@ -12,8 +12,9 @@ use crate::local::{JOURNAL, LocalFile};
 /// The first bytes of every database.
 pub(super) const MAGIC: &[u8] = b"SQLite format 3\0";
 
-/// The two bytes of the header that choose the journal mode, and their value without a write-ahead log.
-const MODE_BYTES: std::ops::Range<usize> = 18..20;
+/// The two bytes of the header that choose the journal mode, and their two values.
+pub(super) const MODE_BYTES: std::ops::Range<usize> = 18..20;
+pub(super) const WITH_WAL: &[u8] = &[2, 2];
 const WITHOUT_WAL: &[u8] = &[1, 1];
 
 pub(crate) struct Snapshot {

@@ -145,19 +145,35 @@ fn reads_fail_no_commit() {
     }
 }
 
+/// A change claims the orders before it, so a bot's mere end must not count as one.
 #[test]
 fn checkpoint_is_no_change() {
-    let (_directory, mut source) = watched();
-    let bot = Connection::open(&source.file.path).unwrap();
-    bot.execute_batch("PRAGMA journal_mode = wal; CREATE TABLE trades (id)").unwrap();
-    assert!(source.has_changed().unwrap());
+    for ending in ["", "PRAGMA wal_checkpoint", "PRAGMA wal_checkpoint(TRUNCATE)"] {
+        let (_directory, mut source) = watched();
+        let bot = Connection::open(&source.file.path).unwrap();
+        bot.execute_batch("PRAGMA journal_mode = wal; CREATE TABLE trades (id)").unwrap();
+        assert!(source.has_changed().unwrap(), "{ending}");
 
-    bot.execute_batch("PRAGMA wal_checkpoint").unwrap();
+        bot.execute_batch(ending).unwrap();
+        assert!(!matches!(source.has_changed(), Ok(true)), "{ending}");
+        drop(bot);
+        assert!(!source.has_changed().unwrap(), "{ending}");
+    }
+}
+
+/// The bot opens its database for each change, so the log is gone before anybody has read it.
+#[test]
+fn commit_outlasts_its_log() {
+    let (_directory, mut source) = watched();
+    let path = source.file.path.clone();
+    let commit = |statements| Connection::open(&path).unwrap().execute_batch(statements).unwrap();
+
+    commit("PRAGMA journal_mode = wal; CREATE TABLE trades (id)");
+    assert!(source.has_changed().unwrap());
+    commit("SELECT * FROM trades");
     assert!(!source.has_changed().unwrap());
 
-    // The log is gone before anybody has read its last commit.
-    bot.execute_batch("INSERT INTO trades VALUES (1)").unwrap();
-    drop(bot);
+    commit("INSERT INTO trades VALUES (1)");
     assert!(source.has_changed().unwrap());
     assert_eq!(rows_in(&source.read().unwrap().unwrap()), 1);
 }
@@ -191,6 +207,21 @@ fn sound_database_of_any_schema_is_read() {
         fs::write(&source.file.path, bytes).unwrap();
         assert!(matches!(source.read(), Err(Error::Damaged { .. })), "{schema}");
     }
+}
+
+#[test]
+fn database_is_as_large_as_its_last_commit() {
+    let (_directory, mut source) = watched();
+    let bot = Connection::open(&source.file.path).unwrap();
+    bot.execute_batch("PRAGMA journal_mode = wal; PRAGMA synchronous = OFF; CREATE TABLE trades (id)")
+        .unwrap();
+
+    bot.execute("INSERT INTO trades VALUES (zeroblob(?))", [FILES_BYTES_MAX as i64]).unwrap();
+    assert!(matches!(source.read(), Err(Error::TooLarge { .. })));
+
+    bot.execute_batch("PRAGMA wal_autocheckpoint = 0; DELETE FROM trades; VACUUM").unwrap();
+    assert!(source.file.length().unwrap() > Some(FILES_BYTES_MAX));
+    assert_eq!(rows_in(&source.read().unwrap().unwrap()), 0);
 }
 
 #[test]
