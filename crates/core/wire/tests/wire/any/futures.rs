@@ -74,7 +74,6 @@ pub(super) fn fact() -> BoxedStrategy<Fact> {
     prop_oneof![
         Just(Fact::Triggered),
         Just(Fact::Ended),
-        Just(Fact::Activated),
         text().prop_map(Fact::TriggerFailed),
         forced_cause().prop_map(Fact::Forced),
         (serial(), outcome()).prop_map(|(amendment, outcome)| Fact::Amend { amendment, outcome }),

@@ -302,7 +302,7 @@ fn fact() -> BoxedStrategy<Fact> {
         Just(Fact::Absent),
         Just(Fact::NotSent),
         text().prop_map(Fact::Withheld),
-        Just(Fact::Forgotten),
+        select(vec![Fact::Forgotten, Fact::Activated]),
         futures::fact(),
         (serial(), outcome).prop_map(|(cancel, outcome)| Fact::Cancel { cancel, outcome }),
     ]

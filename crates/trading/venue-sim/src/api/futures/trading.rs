@@ -100,7 +100,7 @@ pub(super) fn amend(venue: &mut Venue, request: &RequestContext<'_>) -> Result<E
 pub(super) fn test(venue: &mut Venue, request: &RequestContext<'_>) -> Result<Value, Refusal> {
     let order = new_order(venue, request)?;
     venue.examine(request.product, &order).map_err(of_order)?;
-    Ok(wire::changed(&Order::new(0, order, venue.now_ms())))
+    Ok(wire::tested(&Order::new(0, order, venue.now_ms())))
 }
 
 /// Places several orders independently of each other. The answer has the refusal of an order in its place.

@@ -89,10 +89,20 @@ fn common(order: &Order) -> Value {
 /// Formats an order as a query returns it.
 pub(crate) fn order(order: &Order) -> Value {
     let mut value = common(order);
-    let costs = json!({"avgPrice": average(order), "cumQuote": plain(order.executed_quote)});
-    extend(&mut value, costs);
+    extend(&mut value, costs(order));
     value["time"] = json!(order.created_ms);
     value
+}
+
+/// Formats the answer to a test order.
+pub(super) fn tested(order: &Order) -> Value {
+    let mut value = changed(order);
+    extend(&mut value, costs(order));
+    value
+}
+
+fn costs(order: &Order) -> Value {
+    json!({"avgPrice": average(order), "cumQuote": plain(order.executed_quote)})
 }
 
 /// Formats an order as the listing of all orders returns it.
