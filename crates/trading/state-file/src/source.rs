@@ -151,7 +151,10 @@ impl Source {
     fn snapshot_unless_written(&mut self) -> Result<Option<Snapshot>, Error> {
         let Some(database) = &mut self.database else { return Ok(None) };
         let snapshot = database.snapshot();
-        if self.take_events()? { Ok(None) } else { snapshot }
+
+        // The size of the last commit holds whatever was written since.
+        let is_too_large = matches!(snapshot, Err(Error::TooLarge { .. }));
+        if self.take_events()? && !is_too_large { Ok(None) } else { snapshot }
     }
 
     /// Reads a file that is no database. Returns `None` if the bot is writing it, or has written to it during
