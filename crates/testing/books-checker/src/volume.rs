@@ -6,9 +6,10 @@
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use peak_alloc::PeakAlloc;
 use rust_decimal::Decimal;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, sleep_until};
 use tonic::Request;
 use venue_sim::engine::Symbol;
@@ -24,6 +25,13 @@ use crate::urgent_passes::UrgentPasses;
 
 const SYMBOLS: usize = 200;
 const LATER_DAYS: u32 = 10;
+
+/// Number of orders that a later day places at once. They share their log entries, which saves the run most
+/// of its time.
+const BATCH: u64 = 50;
+
+/// Mean time between two orders that keeps them within the exchange's rate limit.
+const ORDER_INTERVAL: Duration = Duration::from_millis(20);
 
 const MINUTE: Duration = Duration::from_secs(60);
 const MINUTES_OF_A_DAY: u32 = 24 * 60;
@@ -70,7 +78,7 @@ pub async fn run(fills: u64, heap: &PeakAlloc) {
 
     for day in 1..=LATER_DAYS {
         eprintln!("trading day {day} of {LATER_DAYS} more …");
-        desk.trade(fills).await;
+        desk.trade(fills, BATCH).await;
         desk.leap_to_next_day().await;
     }
     let last = desk.time_statement(FIRST_WHOLE_DAY + LATER_DAYS, heap).await;
@@ -90,7 +98,7 @@ pub async fn run(fills: u64, heap: &PeakAlloc) {
 
 async fn history_bytes_of_an_order(level: u32) -> f64 {
     let mut desk = Desk::open(level).await;
-    desk.trade(WEIGHED_ORDERS).await;
+    desk.trade(WEIGHED_ORDERS, 1).await;
 
     // The newest records are in no file yet.
     let (in_files, in_all) = {
@@ -137,7 +145,7 @@ impl Desk {
         for minute in 1..=MINUTES_OF_A_DAY {
             // The last minute is left free, so that all fills are in this day.
             let due = fills * u64::from(minute) / u64::from(MINUTES_OF_A_DAY - 1);
-            self.trade(due.min(fills) - self.orders).await;
+            self.trade(due.min(fills) - self.orders, 1).await;
             sleep_until(begun + minute * MINUTE).await;
 
             let faults = self.exchange.get("/faults").await;
@@ -164,26 +172,38 @@ impl Desk {
         println!("age of the oldest row that is not verified: at most {} s", delay_max_ms / 1_000);
     }
 
-    /// Fills orders one after the other. Each symbol is bought and sold in turn.
-    async fn trade(&mut self, fills: u64) {
+    /// Fills orders in batches of `at_once`.
+    async fn trade(&mut self, fills: u64, at_once: u64) {
         let token = acquire(&self.cluster, LEASE_TTL_MS).await.expect("the lease is free");
         let last = self.orders + fills;
         while self.orders < last {
-            let (round, symbol) = (self.orders / SYMBOLS as u64, self.orders as usize % SYMBOLS);
-            let is_buy = round.is_multiple_of(2);
-            let order = Order {
-                strategy: Some(TREND),
-                symbol: &self.symbols[symbol].name,
-                is_buy,
-                quantity: Decimal::new(200 + i64::from(is_buy) * 60 + (self.orders * 7_919 % 53) as i64, 3),
-                price: if is_buy { 98 } else { 102 },
-            };
+            let batch = self.orders..last.min(self.orders + at_once);
+            let due = Instant::now() + ORDER_INTERVAL * (batch.end - batch.start) as u32;
 
-            let fill =
-                submit(&self.cluster, order, v1::PositionSide::Unspecified, (token, self.orders)).await;
-            self.exchange.post("/fill", fill.expect("the order passes")).await;
-            self.orders += 1;
+            let placed = join_all(batch.map(|number| self.place(token, number))).await;
+            sleep_until(due).await;
+
+            for fill in placed {
+                self.exchange.post("/fill", fill).await;
+                self.orders += 1;
+            }
         }
+    }
+
+    /// Places an order, and returns the request that fills it. Each symbol is bought and sold in turn.
+    async fn place(&self, token: u64, number: u64) -> Value {
+        let (round, symbol) = (number / SYMBOLS as u64, number as usize % SYMBOLS);
+        let is_buy = round.is_multiple_of(2);
+        let order = Order {
+            strategy: Some(TREND),
+            symbol: &self.symbols[symbol].name,
+            is_buy,
+            quantity: Decimal::new(200 + i64::from(is_buy) * 60 + (number * 7_919 % 53) as i64, 3),
+            price: if is_buy { 98 } else { 102 },
+        };
+
+        let fill = submit(&self.cluster, order, v1::PositionSide::Unspecified, (token, number)).await;
+        fill.expect("the order passes")
     }
 
     async fn leap_to_next_day(&self) {
