@@ -16,9 +16,13 @@ type Description = (String, String);
 
 /// Describes a position that has lost its stop.
 pub(super) fn lost(state: &State, position: &PositionKey, cause: LostStop) -> Description {
+    // Until the exchange confirms a cancel, nobody knows whether the stop still rests.
+    let is_unconfirmed = matches!(cause, LostStop::Ended(stop, _) if is_open(state, stop));
+    let verb = if is_unconfirmed { "may have" } else { "has" };
+
     let other_cause = |cause: String| {
         let what = format!(
-            "{} has no stop for {}: {cause}",
+            "{} {verb} no stop for {}: {cause}",
             named(position),
             PositionStops::of(state.desk(), position).cover().uncovered
         );
@@ -96,10 +100,9 @@ pub(super) fn failing_exits(state: &State, position: &PositionKey, cause: &str) 
 
 /// Describes how a stop has ended without a fill.
 fn ended(state: &State, order: OrderId, end: StopEnd) -> String {
-    let is_open = state.orders().get(order).is_some_and(|stop| stop.end_at_venue().is_none());
     match end {
         StopEnd::ByBot | StopEnd::NotReplaced => {
-            let cancel = if is_open { "has tried to cancel" } else { "has canceled" };
+            let cancel = if is_open(state, order) { "has tried to cancel" } else { "has canceled" };
             format!("its bot {cancel} stop {order}, and then has ended, or its next stop or exit has failed")
         }
         StopEnd::Passed => {
@@ -114,6 +117,10 @@ fn ended(state: &State, order: OrderId, end: StopEnd) -> String {
             format!("stop {order} has expired or was canceled at the exchange{reason}")
         }
     }
+}
+
+fn is_open(state: &State, stop: OrderId) -> bool {
+    state.orders().get(stop).is_some_and(|stop| stop.end_at_venue().is_none())
 }
 
 /// Returns the advice to apply a remedy, or else to close the position.
