@@ -17,7 +17,7 @@ use domain::orders::table::Row;
 use domain::trading::execution::ExecutionChange;
 use domain::trading::journal::Trade;
 use domain::trading::journal::comparison::Difference;
-use domain::trading::{Holder, PositionKey};
+use domain::trading::{Holder, Market, PositionKey};
 use domain::{Decimal, Symbol, VenueOrderId};
 use venue::{OrderLookup, ReadError};
 
@@ -32,8 +32,10 @@ impl Reconciler<'_> {
         rows: &[venue::Trade],
     ) -> Vec<venue::Trade> {
         let missing = differences.iter().filter_map(|difference| difference.missing.as_ref());
-        let fitting =
-            missing.filter(|trade| self.orders_with_id_of(trade).iter().all(|order| explains(order, trade)));
+        let fitting = missing.filter(|trade| {
+            let orders = self.orders_with_id_of(trade);
+            orders.iter().all(|order| explains(order, trade) || is_told_apart(order, trade))
+        });
         let keys = BTreeSet::from_iter(fitting.filter_map(|trade| trade.change.fill.as_ref()));
         rows.iter().filter(|row| keys.contains(&row.key)).cloned().collect()
     }
@@ -177,15 +179,8 @@ impl Reconciler<'_> {
 /// Returns whether a trade can be one of an order: it does not contradict the order, and that has it already
 /// or room for it.
 fn explains(order: &Order, trade: &Trade) -> bool {
-    let ExecutionChange { execution, fill: Some(key), is_bust, .. } = &trade.change else { return false };
-    let seen = SeenTrade {
-        key,
-        side: Some(execution.side),
-        quantity: execution.quantity,
-        venue_ms: Some(trade.venue_ms),
-        is_bust: *is_bust,
-    };
-    if *order.symbol() != execution.key.symbol || order.contradicts_trade(seen) {
+    let Some(seen) = as_seen(trade) else { return false };
+    if *order.symbol() != trade.position().symbol || order.contradicts_trade(seen) {
         return false;
     }
 
@@ -196,8 +191,25 @@ fn explains(order: &Order, trade: &Trade) -> bool {
         || order.booking().is_some();
 
     // A bot's report of the fill can have any quantity.
-    let fill = evidence.fills.get(key);
-    fill.map_or(has_room, |fill| fill.quantity == execution.quantity || order.is_sent_by(Sender::Bot))
+    let fill = evidence.fills.get(seen.key);
+    fill.map_or(has_room, |fill| fill.quantity == seen.quantity || order.is_sent_by(Sender::Bot))
+}
+
+/// Returns whether the fast path sees that a trade is not one of this order, and records another for it. It
+/// must get such a trade first: it would not know of a correction, and book the trade again.
+fn is_told_apart(order: &Order, trade: &Trade) -> bool {
+    order.market == Market::Spot && as_seen(trade).is_some_and(|seen| order.contradicts_trade(seen))
+}
+
+fn as_seen(trade: &Trade) -> Option<SeenTrade<'_>> {
+    let ExecutionChange { execution, fill, is_bust, .. } = &trade.change;
+    Some(SeenTrade {
+        key: fill.as_ref()?,
+        side: Some(execution.side),
+        quantity: execution.quantity,
+        venue_ms: Some(trade.venue_ms),
+        is_bust: *is_bust,
+    })
 }
 
 /// Returns the entries that book a trade of an order, and take back what the journal has in its place.

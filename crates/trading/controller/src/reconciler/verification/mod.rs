@@ -71,15 +71,16 @@ impl Reconciler<'_> {
         if pass.list == List::Wallet && !self.is_futures {
             return self.verify_transfers(pass).await;
         }
-        let Some((read_at, lost)) = self.lost_period(pass).await else { return self.verify_rows(pass).await };
+        let Some((read_at, lost)) = self.lost_period(&pass.list, pass.period).await else {
+            return self.verify_rows(pass).await;
+        };
 
         let Period { from_ms, to_ms, .. } = pass.period;
         if from_ms < lost.from_ms {
             self.verify_rows(&pass.part(from_ms, lost.from_ms)).await?;
         }
 
-        let doubt = Doubt { has_lost: true, ..doubt_about(lost.proven().start, lost.to_ms) };
-        self.record_verified(pass.verified(lost, read_at, Some(doubt))).await?;
+        self.record_verified(pass.verified(lost, read_at, Some(doubt_about_lost(lost)))).await?;
 
         if lost.to_ms < to_ms {
             self.verify_rows(&pass.part(lost.to_ms, to_ms)).await?;
@@ -94,11 +95,11 @@ impl Reconciler<'_> {
         }
     }
 
-    /// Returns the part of a pass that would need a lost history file, and the serial of the state.
-    async fn lost_period(&self, pass: &Pass) -> Option<(Serial, Period)> {
-        let (read_at, extent) = self.extent_for(&pass.list, pass.period).ok()?;
-        let lost = self.controller.0.replica.archive().lost_period(&extent?, pass.period.journaled()).await?;
-        Some((read_at, pass.period.part_that_needs(lost)))
+    /// Returns the part of a period that would need a lost history file, and the serial of the state.
+    async fn lost_period(&self, list: &List, period: Period) -> Option<(Serial, Period)> {
+        let (read_at, extent) = self.extent_for(list, period).ok()?;
+        let lost = self.controller.0.replica.archive().lost_period(&extent?, period.journaled()).await?;
+        Some((read_at, period.part_that_needs(lost)))
     }
 
     /// Begins the verification of the lists that have none, as after an upgrade or in a new symbol. It begins
@@ -231,6 +232,10 @@ impl Pass {
         };
         Ok(Some(Doubt { has_unlisted, has_unreadable, ..doubt_about(from_ms, to_ms) }))
     }
+}
+
+fn doubt_about_lost(period: Period) -> Doubt {
+    Doubt { has_lost: true, ..doubt_about(period.proven().start, period.to_ms) }
 }
 
 /// Returns a doubt without its cause. The log gives it its id.

@@ -16,6 +16,7 @@ use domain::{Asset, Serial};
 use planted::Bug;
 use venue::{ReadError, WalletEntry};
 
+use super::doubt_about_lost;
 use super::schedule::Pass;
 use crate::limits::{WALLET_ENTRY_DELAY_MS_MAX, WALLET_HISTORY_AGE_MAX};
 use crate::reconciler::wallet::{explain_by, pair, transfer_of, with_distinct_times};
@@ -33,7 +34,14 @@ struct Histories<'a> {
 impl Reconciler<'_> {
     pub(super) async fn verify_transfers(&self, pass: &Pass) -> Result<(), ReadError> {
         let period = Period { from_ms: pass.period.begun_ms, ..pass.period };
-        let since_ms = period.to_ms - WALLET_HISTORY_AGE_MAX.as_millis() as i64;
+        let listed = Period { from_ms: period.to_ms - WALLET_HISTORY_AGE_MAX.as_millis() as i64, ..period };
+
+        // A transfer in a lost history file would be booked again, so the pass begins after that.
+        let lost = self.lost_transfers(listed).await?;
+        let since_ms = lost.map_or(listed.from_ms, |lost| lost.to_ms);
+        let doubt =
+            lost.map(|lost| doubt_about_lost(Period { to_ms: since_ms + WALLET_ENTRY_DELAY_MS_MAX, ..lost }));
+
         let history = self.handle.adapter.wallet_history(since_ms).await;
         if let Some(cause) = history.failure {
             return Err(local_error(cause));
@@ -52,7 +60,7 @@ impl Reconciler<'_> {
             let missed = histories.missed()?;
             if missed.is_empty() || planted::is_active(Bug::TransfersUnverified) {
                 let event_only = histories.event_only().intersection(&newest).cloned().collect();
-                let verified = Verified { event_only, ..pass.verified(period, read_at, None) };
+                let verified = Verified { event_only, ..pass.verified(period, read_at, doubt) };
                 return self.record_verified(verified).await;
             }
             self.book_transfers(missed).await?;
@@ -71,6 +79,13 @@ impl Reconciler<'_> {
         Ok((state.serial(), logged.clone(), books.clone()))
     }
 
+    /// Returns the part of a period whose transfers are in a lost history file.
+    async fn lost_transfers(&self, period: Period) -> Result<Option<Period>, ReadError> {
+        let (_, logged, _) = self.logged_wallet()?;
+        let Some(older) = part_before(&logged.transfers, period) else { return Ok(None) };
+        Ok(self.lost_period(&List::Wallet, older).await.map(|(_, lost)| lost))
+    }
+
     /// Returns the transfers of a period that only the journal has, because the state keeps just the
     /// `newest`.
     async fn older_transfers(
@@ -78,12 +93,9 @@ impl Reconciler<'_> {
         newest: &BTreeSet<Transfer>,
         period: Period,
     ) -> Result<Vec<Transfer>, ReadError> {
-        let oldest_kept = newest.first().filter(|_| newest.len() >= TRANSFERS_KEPT);
-        let Some(to_ms) = oldest_kept.map(|oldest| oldest.venue_ms).filter(|ms| *ms >= period.from_ms) else {
-            return Ok(Vec::new());
-        };
+        let Some(older) = part_before(newest, period) else { return Ok(Vec::new()) };
 
-        let journaled = self.read_journaled(&List::Wallet, Period { to_ms, ..period }).await?;
+        let journaled = self.read_journaled(&List::Wallet, older).await?;
         let transfers = journaled.movements.into_iter().filter_map(|movement| match movement {
             Movement::Balance(BalanceChange { venue_ms, asset, amount, .. }) => {
                 Some(Transfer { venue_ms, asset, amount })
@@ -105,6 +117,12 @@ impl Reconciler<'_> {
         self.progress.lock().schedule.has_corrections = true;
         result
     }
+}
+
+/// Returns the part of a period that can have transfers which the state has dropped for the `newest`.
+fn part_before(newest: &BTreeSet<Transfer>, period: Period) -> Option<Period> {
+    let oldest_kept = newest.first().filter(|_| newest.len() >= TRANSFERS_KEPT)?;
+    (oldest_kept.venue_ms > period.from_ms).then_some(Period { to_ms: oldest_kept.venue_ms, ..period })
 }
 
 impl Histories<'_> {

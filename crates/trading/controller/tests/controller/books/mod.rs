@@ -7,6 +7,8 @@ mod judge;
 mod transfers;
 mod verification;
 
+use std::time::Duration;
+
 use consensus::archive::JournalExtent;
 use domain::trading::command::{TradingAction, TradingAnswer};
 use domain::trading::journal::{Books, JournalAction, List, Movement, Trade, Verified};
@@ -14,6 +16,7 @@ use domain::trading::{Market, SwitchResult};
 use domain::{Action, Answer, Serial};
 use serde_json::{Value, json};
 use testing::cluster::audit;
+use tokio::time::sleep;
 
 use crate::harness::{Harness, parse};
 use crate::symbols::within;
@@ -98,6 +101,28 @@ impl Harness {
             if self.market().await == Market::Linear { "/fapi/v1/userTrades" } else { "/api/v3/myTrades" };
         let fault = json!({"on": "request", "match": {"path": path}, "count": count, "do": {"rewrite": {"set": {"price": ""}}}});
         self.call_simulator("POST", "/faults", json!({"faults": [fault]})).await;
+    }
+
+    /// Has the history sealed, and restarts all nodes without its files.
+    async fn lose_history(&mut self) {
+        while self.leading().await.local().history().sealed_count() == 0 {
+            let day = self.leading().await.local().trading().counters.day;
+            let tick = TradingAction::SetDay { day, audit: Box::new(audit()) };
+            self.leading().await.propose(vec![Action::Trading(Box::new(tick)); 512]).await;
+        }
+        sleep(Duration::from_secs(60)).await;
+
+        for node in 1..=3 {
+            self.cluster.stop(node).await;
+            let disk = self.cluster.disks[&node].mount();
+            for file in disk.list("history").expect("the disk works") {
+                disk.remove(&format!("history/{file}")).expect("the disk works");
+            }
+        }
+        for node in 1..=3 {
+            self.restart(node).await;
+        }
+        self.until_reconciled().await;
     }
 
     async fn clear_faults(&self) {

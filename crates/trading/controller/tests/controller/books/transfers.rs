@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use controller::limits::WALLET_ENTRY_DELAY_MS_MAX;
 use domain::limits::TRANSFERS_KEPT;
 use domain::trading::Total;
 use domain::trading::journal::List;
@@ -22,6 +23,20 @@ impl Harness {
     async fn miss(&self, mut change: Value) {
         change["events"] = json!(false);
         self.call_simulator("POST", "/wallet", change).await;
+    }
+
+    async fn miss_canceling_transfers(&self) {
+        for kind in ["deposit", "withdrawal"] {
+            self.miss(json!({"kind": kind, "asset": "USDT", "amount": "5000"})).await;
+        }
+    }
+
+    async fn deposit_more_than_is_kept(&self) {
+        for amount in 1..=TRANSFERS_KEPT + 1 {
+            let deposit = json!({"kind": "deposit", "asset": "USDT", "amount": amount.to_string()});
+            self.call_simulator("POST", "/wallet", deposit).await;
+            sleep(Duration::from_millis(50)).await;
+        }
     }
 
     async fn transferred_amounts(&self) -> Vec<Total> {
@@ -48,14 +63,8 @@ async fn canceling_transfers_are_booked_once() {
 #[tokio::test(start_paused = true)]
 async fn transfers_beyond_the_kept_ones_are_verified() {
     let harness = opened().await;
-    for amount in 1..=TRANSFERS_KEPT + 1 {
-        let deposit = json!({"kind": "deposit", "asset": "USDT", "amount": amount.to_string()});
-        harness.call_simulator("POST", "/wallet", deposit).await;
-        sleep(Duration::from_millis(50)).await;
-    }
-    for kind in ["deposit", "withdrawal"] {
-        harness.miss(json!({"kind": kind, "asset": "USDT", "amount": "5000"})).await;
-    }
+    harness.deposit_more_than_is_kept().await;
+    harness.miss_canceling_transfers().await;
 
     for _ in 0..2 {
         harness.run_verification().await;
@@ -63,6 +72,23 @@ async fn transfers_beyond_the_kept_ones_are_verified() {
         let transfers = movements.iter().filter(|movement| movement.list() == Some(List::Wallet));
         assert_eq!(transfers.count(), TRANSFERS_KEPT + 3);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn lost_file_leaves_later_transfers_verified() {
+    let mut harness = opened().await;
+    harness.deposit_more_than_is_kept().await;
+    harness.lose_history().await;
+
+    harness.skip_time(Duration::from_millis(WALLET_ENTRY_DELAY_MS_MAX as u64));
+    sleep(Duration::from_secs(60)).await;
+    harness.miss_canceling_transfers().await;
+    harness.run_verification().await;
+
+    let amounts = harness.transferred_amounts().await;
+    assert_eq!((amounts.first(), amounts.last()), (Some(&parse("-5000")), Some(&parse("5000"))));
+    assert!(!amounts.contains(&parse("1")), "the deposit in the lost file is not booked again");
+    assert!(harness.journal_books().await.lists[&List::Wallet].doubt.is_some_and(|doubt| doubt.has_lost));
 }
 
 /// Convert can concern another wallet, so it is booked only to explain a difference.

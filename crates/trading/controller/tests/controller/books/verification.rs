@@ -1,5 +1,6 @@
 //! The rules of the verification, one test each.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use controller::limits::VERIFY_INTERVAL_MS;
@@ -7,7 +8,7 @@ use domain::trading::command::{Adjustment, TradingAction, TradingAnswer};
 use domain::trading::futures::settings::PositionMode;
 use domain::trading::journal::progress::Progress;
 use domain::trading::journal::{List, Movement};
-use domain::trading::{Day, Holder, Total, Unassigned};
+use domain::trading::{Holder, Total, Unassigned};
 use domain::{Action, Serial};
 use serde_json::json;
 use testing::cluster::audit;
@@ -32,25 +33,6 @@ impl Harness {
     async fn accept(&self, id: Serial) {
         let accept = TradingAction::AcceptFinding { id, audit: Box::new(audit()) };
         self.propose(Action::Trading(Box::new(accept))).await;
-    }
-
-    async fn day(&self) -> Day {
-        self.leading().await.local().trading().counters.day
-    }
-
-    /// Restarts all nodes without their sealed history files.
-    async fn lose_history_files(&mut self) {
-        for node in 1..=3 {
-            self.cluster.stop(node).await;
-            let disk = self.cluster.disks[&node].mount();
-            for file in disk.list("history").expect("the disk works") {
-                disk.remove(&format!("history/{file}")).expect("the disk works");
-            }
-        }
-        for node in 1..=3 {
-            self.restart(node).await;
-        }
-        self.until_reconciled().await;
     }
 
     async fn quantities_by_holder(&self) -> Vec<(Holder, Total)> {
@@ -169,6 +151,24 @@ async fn old_order_gets_no_trade_after_reset() {
     }
 }
 
+/// The first trade after the reset has both ids and all amounts of the bot's. Whichever path reads it first,
+/// the other must not book it again.
+#[tokio::test(start_paused = true)]
+async fn repeated_ids_are_booked_once() {
+    let harness = with_one_trade().await;
+    sleep(Duration::from_secs(20)).await;
+
+    harness.call_simulator("POST", "/wipe", json!({"restart_ids": true})).await;
+    harness.lose_events().await;
+    harness.fill_by_hand("BUY", "1").await;
+    harness.run_verification().await;
+
+    // Only an order in the log keeps the fast path from a trade.
+    let trades = harness.journaled_trades().await;
+    let orders = BTreeSet::from_iter(trades.iter().filter_map(|trade| trade.order));
+    assert_eq!((trades.len(), orders.len()), (2, 2), "{trades:?}");
+}
+
 /// A new leader reads the trade before its order, and only that shows when it was created.
 #[tokio::test(start_paused = true)]
 async fn forgotten_order_gets_no_trade_after_reset() {
@@ -262,14 +262,7 @@ async fn accepted_doubt_is_read_next_day() {
 #[tokio::test(start_paused = true)]
 async fn lost_file_leaves_later_rows_verified() {
     let mut harness = with_one_trade().await;
-    while harness.leading().await.local().history().sealed_count() == 0 {
-        let tick = TradingAction::SetDay { day: harness.day().await, audit: Box::new(audit()) };
-        let actions = vec![Action::Trading(Box::new(tick)); 512];
-        harness.leading().await.propose(actions).await;
-    }
-    sleep(Duration::from_secs(60)).await;
-
-    harness.lose_history_files().await;
+    harness.lose_history().await;
     sleep(Duration::from_secs(60)).await;
     harness.buy_spot(SYMBOL, "1").await;
     let traded_ms = harness.progress().await.latest_ms;
