@@ -35,6 +35,9 @@ const JOURNAL_MAGIC: &[u8] = &[0xd9, 0xd5, 0x05, 0xf9, 0x20, 0xa1, 0x63, 0xd7];
 /// The header of a journal has a random number, so it differs between two transactions.
 const JOURNAL_HEADER_BYTES: usize = 28;
 
+/// A transaction journals each page once, with a few bytes of its own.
+const JOURNAL_BYTES_MAX: usize = 2 * FILES_BYTES_MAX;
+
 /// A byte on which SQLite holds a write lock while it may write to the file.
 const FIRST_SHARED_BYTE: u64 = 0x4000_0002;
 
@@ -144,7 +147,12 @@ impl Database {
         let transaction = self.transaction()?;
         let journal = match transaction {
             Transaction::None => None,
-            Transaction::Journaled(_) => Some(std::fs::read(self.file.beside(JOURNAL)).unwrap_or_default()),
+            // A journal that is gone has ended its transaction during the copy, and a part of one would undo
+            // only a part.
+            Transaction::Journaled(_) => match read_start(&self.file.beside(JOURNAL), JOURNAL_BYTES_MAX)? {
+                Some(journal) if journal.len() < JOURNAL_BYTES_MAX => Some(journal),
+                Some(_) | None => return Ok(None),
+            },
             Transaction::Unjournaled => return Ok(None),
         };
 
