@@ -43,6 +43,7 @@ pub(crate) fn problems(view: &v1::Diagnosis) -> Vec<Problem> {
         problems.push(Code::LeaderNotActive.warning("the new leader is not active yet", "tenure history"));
     }
     problems.extend(slow_leader(view));
+    problems.extend(throttled_bots(view));
     problems.extend(low_memory(view));
 
     // A problem of a node can be the cause of a lost failure tolerance.
@@ -86,6 +87,21 @@ fn slow_leader(view: &v1::Diagnosis) -> Vec<Problem> {
     let next = "check its network and the disks, or move leadership: tenure leader transfer";
     let problem = |how| Code::LeaderSlow.warning(format!("{} leads and is slow: {how}", name(leader)), next);
     symptoms.into_iter().map(problem).collect()
+}
+
+/// Returns a problem for each strategy whose reads the leader holds back. A bot with one loop places no stop
+/// while it waits for a read.
+fn throttled_bots(view: &v1::Diagnosis) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for route in leader(view).into_iter().flat_map(|leader| &leader.ways) {
+        problems.extend(route.throttled_strategies.iter().map(|strategy| {
+            Code::BotThrottled.warning(
+                format!("reads of strategy {strategy} have waited for request weight at {}", route.venue),
+                "let the bot read less often, or move other programs off the leader's address",
+            )
+        }));
+    }
+    problems
 }
 
 /// Returns the problem of a state that nears its capacity. A node that has just started may not know the

@@ -45,6 +45,10 @@ codes! {
         /// * Next: Check its network and the disks, or `tenure leader transfer`. See
         ///   docs/guarantees.md#slow-and-one-sided-faults.
         LeaderSlow => "leader_slow",
+        /// The leader has held back a bot's reads within the last minute, because its address has nearly used
+        /// up the exchange's rate limit.
+        /// * Next: Let the bot read less often. See docs/exchange-port.md#limits.
+        BotThrottled => "bot_throttled",
         /// A new leader has not completed its failover.
         /// * Next: `tenure history`
         LeaderNotActive => "leader_not_active",

@@ -65,6 +65,15 @@ fn healthy_cluster_has_no_problems() {
     assert_eq!(healthy.problems, []);
 }
 
+/// Only the leader relays reads, so the list of a node that has led before is out of date.
+#[test]
+fn leader_names_throttled_bot() {
+    for (node, expected) in [(0, &["bot_throttled"][..]), (1, &[])] {
+        let route = v1::Way { throttled_strategies: vec!["trend".into()], ..Default::default() };
+        assert_eq!(codes(&diagnose_with(|answers| answers[node].ways.push(route))), expected);
+    }
+}
+
 #[test]
 fn order_and_repetition_change_nothing() {
     let draining =

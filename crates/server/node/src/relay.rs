@@ -73,7 +73,7 @@ fn refusal(account: &AccountId, error: RelayError) -> Status {
         RelayError::Unlisted(read) => Reason::Invalid.status(read.to_string()),
         RelayError::Paused(why) => Reason::BreakerOpen.status(why),
         RelayError::Throttled => Reason::Limit.status(
-            "rate limit: the strategy has used its share of the leader's request weight; read less often",
+            "rate limit: the rest of the leader's request weight in this minute is kept for orders and other strategies; read less often",
         ),
         RelayError::Failed(error) => Reason::Refused.status(error.message),
     }

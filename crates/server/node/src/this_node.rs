@@ -165,7 +165,7 @@ fn restart_note(edits: &[String]) -> Option<v1::TradingNote> {
 }
 
 fn reachability_to_wire(
-    ReachabilityStatus { venue, endpoint, fault, weight, slow_round_trip }: ReachabilityStatus,
+    ReachabilityStatus { venue, endpoint, fault, weight, slow_round_trip, throttled }: ReachabilityStatus,
 ) -> v1::Way {
     v1::Way {
         venue: venue.to_string(),
@@ -175,6 +175,7 @@ fn reachability_to_wire(
         weight_per_minute: weight.weight_per_minute,
         tls: endpoint.is_encrypted,
         slow_round_trip_ms: slow_round_trip.map(|time| time.as_millis() as u64),
+        throttled_strategies: throttled.iter().map(ToString::to_string).collect(),
     }
 }
 

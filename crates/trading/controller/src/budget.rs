@@ -9,15 +9,15 @@
 //!
 //! A *relayed* read is one that the leader signs and sends for the bot of a strategy.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use domain::StrategyId;
 use parking_lot::{Mutex, MutexGuard};
 use venue::WeightBudget;
 
 use crate::limits::{
-    WEIGHT_AT_ONCE_PERCENT, WEIGHT_BACKGROUND_PERCENT, WEIGHT_BOT_HOLDINGS_PERCENT,
-    WEIGHT_COMPARISON_PERCENT, WEIGHT_RELAYED_AT_ONCE_PERCENT, WEIGHT_RELAYED_HOLDINGS_PERCENT,
+    THROTTLED_SHOWN_MS, WEIGHT_AT_ONCE_PERCENT, WEIGHT_BACKGROUND_PERCENT, WEIGHT_BOT_HOLDINGS_PERCENT,
+    WEIGHT_COMPARISON_PERCENT, WEIGHT_OF_STRATEGY_PERCENT_MIN, WEIGHT_RELAYED_PERCENT,
     WEIGHT_ROUTINE_PERCENT, WEIGHT_SWEEP_PERCENT, WEIGHT_TAKE_OVER_PERCENT, WEIGHT_URGENT_PERCENT,
 };
 
@@ -28,7 +28,9 @@ pub(crate) enum Priority {
     Sweep,
     /// The log is probably complete, and no order waits.
     Background,
-    /// A bot's first reads of its balances and positions. Its other reads must not crowd them out.
+    /// A bot's read. It waits only when the cluster needs the rest of the window.
+    Relayed,
+    /// A bot's reads of its balances and positions. Its other reads must not crowd them out.
     BotHoldings,
     /// Comparisons of accounts that trade. Those of many accounts must not keep a blocked symbol waiting.
     Comparison,
@@ -51,17 +53,11 @@ struct Spent {
     /// Forecast cost of this node's routine queries in that window.
     routine: u64,
     /// Cost of the reads that were relayed for each strategy in that window.
-    relayed: BTreeMap<StrategyId, RelayedCost>,
+    relayed: BTreeMap<StrategyId, u64>,
+    /// Time of each strategy's last refused read, by the exchange's clock.
+    throttled_ms: BTreeMap<StrategyId, i64>,
     /// Forecast cost of the queries that the exchange's count may not contain yet.
     in_flight: u64,
-}
-
-/// Cost of the reads that were relayed for one strategy.
-#[derive(Clone, Copy, Default)]
-struct RelayedCost {
-    all: u64,
-    /// The part of it that has read balances and positions.
-    holdings: u64,
 }
 
 /// A read that a bot wants relayed.
@@ -109,40 +105,39 @@ impl Budget {
         Some(Reservation { budget: self, cost })
     }
 
-    /// Reserves a relayed read. The share of [`Priority::Background`] is split equally among this number of
-    /// `strategies`.
+    /// Reserves a relayed read. A bot can use all that the cluster does not need, except the minimum of each
+    /// other strategy that is `running`.
     pub(crate) fn reserve_relayed(
         &self,
         RelayedRead { cost, guards_position }: RelayedRead,
         strategy: &StrategyId,
-        strategies: u64,
+        running: &BTreeSet<StrategyId>,
         now_ms: i64,
         weight_budget: WeightBudget,
     ) -> Option<Reservation<'_>> {
-        let (mut spent, elapsed_ms) = self.spent(now_ms, weight_budget);
-        let before = spent.relayed.get(strategy).copied().unwrap_or_default();
+        let (mut spent, _) = self.spent(now_ms, weight_budget);
 
-        // A strategy's part rises through the window, so that this node's own queries come first.
-        let part = share_of(weight_budget, WEIGHT_BACKGROUND_PERCENT) / strategies.max(1);
-        let accrued = part * elapsed_ms / window_ms(weight_budget);
-        let limit = accrued.max(part * WEIGHT_RELAYED_AT_ONCE_PERCENT / 100);
+        // The exchange counts an addition of margin as less than its cost here.
+        let relayed: u64 = spent.relayed.values().sum();
+        let used = weight_budget.used.max(relayed.try_into().unwrap_or(u32::MAX));
 
-        // A bot that cannot see its position cannot trade, so some of these reads pass whatever else it has
-        // read. Each limit allows at least one read.
-        let holdings_limit = limit * WEIGHT_RELAYED_HOLDINGS_PERCENT / 100;
-        let is_admitted = if guards_position && before.holdings + cost <= holdings_limit.max(cost) {
-            spent.has_room(cost, Priority::BotHoldings, weight_budget)
-        } else {
-            before.all + cost <= limit.max(cost) && spent.has_room(cost, Priority::Background, weight_budget)
-        };
-        if !is_admitted {
+        let priority = if guards_position { Priority::BotHoldings } else { Priority::Relayed };
+        let kept = spent.kept_for_others(strategy, running, weight_budget);
+        if !spent.has_room(cost + kept, priority, WeightBudget { used, ..weight_budget }) {
+            spent.throttled_ms.insert(strategy.clone(), now_ms);
             return None;
         }
 
-        let holdings = if guards_position { before.holdings + cost } else { before.holdings };
-        spent.relayed.insert(strategy.clone(), RelayedCost { all: before.all + cost, holdings });
+        *spent.relayed.entry(strategy.clone()).or_default() += cost;
         spent.in_flight += cost;
         Some(Reservation { budget: self, cost })
+    }
+
+    /// Returns the strategies of which a read was refused recently.
+    pub(crate) fn throttled(&self, now_ms: i64) -> Vec<StrategyId> {
+        let mut spent = self.0.lock();
+        spent.throttled_ms.retain(|_, at_ms| now_ms < *at_ms + THROTTLED_SHOWN_MS);
+        spent.throttled_ms.keys().cloned().collect()
     }
 
     /// Returns the counts of the present window, and the milliseconds since it began.
@@ -152,13 +147,31 @@ impl Budget {
 
         let mut spent = self.0.lock();
         if spent.window != window {
-            *spent = Spent { window, in_flight: spent.in_flight, ..Spent::default() };
+            spent.window = window;
+            spent.routine = 0;
+            spent.relayed.clear();
         }
         (spent, now_ms.rem_euclid(window_ms).cast_unsigned())
     }
 }
 
 impl Spent {
+    /// Returns the weight that a strategy must leave to the others: the unused part of their minimums. It
+    /// leaves none while it is within its own.
+    fn kept_for_others(
+        &self,
+        strategy: &StrategyId,
+        running: &BTreeSet<StrategyId>,
+        weight_budget: WeightBudget,
+    ) -> u64 {
+        let equal_part = share_of(weight_budget, WEIGHT_RELAYED_PERCENT) / 2 / running.len().max(1) as u64;
+        let minimum = share_of(weight_budget, WEIGHT_OF_STRATEGY_PERCENT_MIN).min(equal_part);
+        let unused =
+            |strategy| minimum.saturating_sub(self.relayed.get(strategy).copied().unwrap_or_default());
+
+        if unused(strategy) > 0 { 0 } else { running.iter().map(unused).sum() }
+    }
+
     /// Returns whether the address stays within the share of a priority after a query of this cost.
     fn has_room(&self, cost: u64, priority: Priority, weight_budget: WeightBudget) -> bool {
         u64::from(weight_budget.used) + self.in_flight + cost <= share_of(weight_budget, priority.percent())
@@ -171,6 +184,7 @@ impl Priority {
         match self {
             Self::Sweep => WEIGHT_SWEEP_PERCENT,
             Self::Background => WEIGHT_BACKGROUND_PERCENT,
+            Self::Relayed => WEIGHT_RELAYED_PERCENT,
             Self::BotHoldings => WEIGHT_BOT_HOLDINGS_PERCENT,
             Self::Comparison => WEIGHT_COMPARISON_PERCENT,
             Self::Routine => WEIGHT_ROUTINE_PERCENT,
@@ -232,48 +246,47 @@ mod tests {
         assert_eq!([5_000, 7_500, 10_000].map(admitted), [120, 210, 120]);
     }
 
-    #[test]
-    fn strategies_share_half_of_the_limit() {
-        let budget = Budget::default();
-        let weight_budget = WeightBudget { weight_per_minute: 6_000, used: 0, window: MINUTE };
-        let relayed = |strategy: &str, strategies, now_ms, weight_budget| {
-            let reserve = || {
-                budget.reserve_relayed(HISTORY, &strategy.parse().unwrap(), strategies, now_ms, weight_budget)
-            };
-            std::iter::from_fn(reserve).count()
-        };
-        // Each of two strategies gets 1,500 of the 3,000: a quarter at once, and the rest through the minute.
-        assert_eq!(relayed("greedy", 2, 60_000, weight_budget), 18, "a quarter of 1,500");
-        assert_eq!(relayed("greedy", 2, 119_999, weight_budget), 56, "the rest");
-        assert_eq!(relayed("modest", 2, 119_999, weight_budget), 74);
-        assert_eq!(relayed("one-of-many", 1_000, 119_999, weight_budget), 1);
-        assert_eq!(relayed("greedy", 2, 120_000, WeightBudget { used: 2_981, ..weight_budget }), 0);
+    /// Returns how many reads of a strategy are relayed one after the other. The limit is 6,000 a minute.
+    fn relayed(budget: &Budget, read: RelayedRead, strategy: &str, running: &[&str], used: u32) -> usize {
+        let weight_budget = WeightBudget { weight_per_minute: 6_000, used, window: MINUTE };
+        let running = running.iter().map(|name| name.parse().unwrap()).collect();
+        let reserve =
+            || budget.reserve_relayed(read, &strategy.parse().unwrap(), &running, 60_000, weight_budget);
+        std::iter::from_fn(reserve).count()
     }
 
-    /// A strategy has 300 of weight at the start of a minute, and 1,200 at its end. Its histories use all of
-    /// it, or all that the address has left below 50 %. A quarter of it must remain for positions.
     #[test]
-    fn history_burst_leaves_room_for_positions() {
-        let strategy: StrategyId = "bot".parse().unwrap();
-        for (now_ms, used, admitted) in [(60_000, 0, [15, 15]), (119_999, 1_200, [0, 59])] {
-            let budget = Budget::default();
-            let weight_budget = WeightBudget { weight_per_minute: 2_400, used, window: MINUTE };
-            let relayed = |read: RelayedRead| {
-                std::iter::from_fn(|| budget.reserve_relayed(read, &strategy, 1, now_ms, weight_budget))
-                    .count()
-            };
-            assert_eq!([HISTORY, POSITIONS].map(relayed), admitted, "{now_ms}");
-        }
+    fn only_bot_gets_its_share_at_once() {
+        let budget = Budget::default();
+        assert_eq!(relayed(&budget, HISTORY, "bot", &["bot"], 0), 240, "80 % of the limit");
+        assert_eq!(relayed(&budget, POSITIONS, "bot", &["bot"], 4_800), 60, "5 % more for its positions");
+        assert!(admitted(&budget, Priority::Comparison, 60_000, 5_100) > 0);
+    }
+
+    #[test]
+    fn greedy_bot_leaves_others_their_minimum() {
+        let budget = Budget::default();
+        let running = ["greedy", "modest", "other"];
+        assert_eq!(running.map(|strategy| relayed(&budget, HISTORY, strategy, &running, 0)), [180, 30, 30]);
+    }
+
+    #[test]
+    fn refused_read_marks_strategy_for_a_minute() {
+        let budget = Budget::default();
+        assert_eq!(budget.throttled(60_000), []);
+        assert_eq!(relayed(&budget, HISTORY, "bot", &["bot"], 4_781), 0);
+        assert_eq!([119_999, 120_000].map(|now_ms| budget.throttled(now_ms).len()), [1, 0]);
     }
 
     #[test]
     fn each_priority_stops_at_its_share() {
-        use Priority::{Background, BotHoldings, Comparison, Routine, Sweep, TakeOver, Urgent};
+        use Priority::{Background, BotHoldings, Comparison, Relayed, Routine, Sweep, TakeOver, Urgent};
         for (priority, share) in [
             (Sweep, 1_500),
             (Background, 3_000),
-            (BotHoldings, 3_600),
-            (Comparison, 3_900),
+            (Relayed, 4_800),
+            (BotHoldings, 5_100),
+            (Comparison, 5_280),
             (Routine, 5_400),
             (Urgent, 5_700),
             (TakeOver, 5_820),

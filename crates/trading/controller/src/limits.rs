@@ -48,17 +48,22 @@ pub const WEIGHT_OF_MARGIN: u64 = 30;
 /// audit records must be committed too.
 pub const MARGIN_TIMEOUT: Duration = Duration::from_secs(8);
 
-/// Part of its share for relayed reads that a strategy can use at the beginning of a minute.
-pub const WEIGHT_RELAYED_AT_ONCE_PERCENT: u64 = 25;
+/// Share of an address's rate limit up to which the reads of bots are relayed. The rest is for the cluster's
+/// orders, cancels and queries.
+pub const WEIGHT_RELAYED_PERCENT: u64 = 80;
 
-/// Part of that share which a strategy can use for its balances and positions, whatever else it has read.
-pub const WEIGHT_RELAYED_HOLDINGS_PERCENT: u64 = 25;
+/// Share up to which a bot can still read its balances and positions, and add margin.
+pub const WEIGHT_BOT_HOLDINGS_PERCENT: u64 = 85;
 
-/// Share of an address's rate limit up to which such reads are relayed. Other relayed reads stop before it.
-pub const WEIGHT_BOT_HOLDINGS_PERCENT: u64 = 60;
+/// Share that stays free for each strategy until that has used it. Those of all strategies together are at
+/// most half of [`WEIGHT_RELAYED_PERCENT`].
+pub const WEIGHT_OF_STRATEGY_PERCENT_MIN: u64 = 10;
 
-/// Share for comparisons of accounts that trade.
-pub const WEIGHT_COMPARISON_PERCENT: u64 = 65;
+/// Time for which a strategy counts as throttled after its last refused read.
+pub const THROTTLED_SHOWN_MS: i64 = 60_000;
+
+/// Share for comparisons of accounts that trade. No read of a bot can crowd them out.
+pub const WEIGHT_COMPARISON_PERCENT: u64 = 88;
 
 /// Share for routine queries at the beginning of a minute. It rises evenly to [`WEIGHT_ROUTINE_PERCENT`].
 pub const WEIGHT_AT_ONCE_PERCENT: u64 = 20;

@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use consensus::limits::{HAND_OVER_COOLDOWN, SLOW_FACTOR, SLOW_INTERVAL};
 use domain::trading::breaker::venue_failures::VenueFailures;
-use domain::{NodeId, VenueId};
+use domain::{NodeId, StrategyId, VenueId};
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout};
@@ -37,6 +37,8 @@ pub struct ReachabilityStatus {
     pub weight: WeightBudget,
     /// The round trip, if this node leads although it is slow.
     pub slow_round_trip: Option<Duration>,
+    /// Strategies whose reads this node has refused recently, for lack of request weight.
+    pub throttled: Vec<StrategyId>,
 }
 
 #[derive(Default)]
@@ -89,6 +91,7 @@ impl Controller {
             endpoint: exchange.adapter.venue().endpoint(),
             fault: exchange.reachability.loss().map(|outage| outage.error.message),
             weight: exchange.adapter.venue().weight_budget(),
+            throttled: exchange.throttled_strategies(),
             slow_round_trip: match exchange.reachability.lasting_slowness() {
                 Some(slowness) if slowness.is_problem() && self.sends_to(exchange) => {
                     Some(slowness.round_trip)

@@ -2,6 +2,7 @@
 //!
 //! Only the leader relays, so that one rate limit covers all reads. A refused read was not sent.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use domain::trading::account::AccountMode;
@@ -25,7 +26,7 @@ pub enum RelayError {
     Unlisted(UnlistedRead),
     /// The circuit breaker holds the read back, for this reason.
     Paused(String),
-    /// The strategy has used its share of the rate limit.
+    /// The rest of the rate limit is kept for the cluster, or for other strategies.
     Throttled,
     Failed(ReadError),
 }
@@ -78,8 +79,8 @@ impl Controller {
             return Err(RelayError::NotLeader);
         }
 
-        let strategies = self.running_strategies(&exchange.venue);
-        exchange.reserve_relayed(relayed, strategy, strategies).ok_or(RelayError::Throttled)
+        let running = self.running_strategies(&exchange.venue);
+        exchange.reserve_relayed(relayed, strategy, &running).ok_or(RelayError::Throttled)
     }
 
     /// Returns the term in which this node leads, and the account. Fails unless it leads, and has this
@@ -92,9 +93,9 @@ impl Controller {
         }
     }
 
-    /// Counts the strategies on the gateway accounts of a venue whose leases are held. They share the rate
+    /// Returns the strategies on the gateway accounts of a venue whose leases are held. They share the rate
     /// limit of relayed reads.
-    fn running_strategies(&self, venue: &VenueId) -> u64 {
+    fn running_strategies(&self, venue: &VenueId) -> BTreeSet<StrategyId> {
         let state = self.0.replica.local();
         let desk = &state.trading().configuration;
         let is_relayed = |id| {
@@ -102,14 +103,14 @@ impl Controller {
                 .is_some_and(|account| account.mode == AccountMode::Gateway && account.venue == *venue)
         };
 
-        let mut count = 0;
+        let mut running = BTreeSet::new();
         for strategy in desk.strategies() {
             if strategy.accounts.iter().any(is_relayed)
                 && let Ok(Some(_)) = state.lease(&strategy.lease.key(), state.now())
             {
-                count += 1;
+                running.insert(strategy.id.clone());
             }
         }
-        count
+        running
     }
 }

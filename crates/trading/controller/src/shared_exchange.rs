@@ -3,6 +3,7 @@
 //! A new leader must send no other query before a probe has measured the clock. The same holds after a pause
 //! or an outage.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
@@ -115,16 +116,21 @@ impl SharedExchange {
         )
     }
 
-    /// Reserves the weight of a read that is relayed for a strategy. `strategies` is the number of those that
-    /// share the limit.
+    /// Reserves the weight of a read that is relayed for a strategy. `running` has all that share the
+    /// limit.
     pub(crate) fn reserve_relayed(
         &self,
         read: RelayedRead,
         strategy: &StrategyId,
-        strategies: u64,
+        running: &BTreeSet<StrategyId>,
     ) -> Option<Reservation<'_>> {
         let now_ms = self.adapter.venue().now_ms()?;
-        self.budget.reserve_relayed(read, strategy, strategies, now_ms, self.adapter.venue().weight_budget())
+        self.budget.reserve_relayed(read, strategy, running, now_ms, self.adapter.venue().weight_budget())
+    }
+
+    /// Returns the strategies whose reads this node has refused recently, for lack of request weight.
+    pub(crate) fn throttled_strategies(&self) -> Vec<StrategyId> {
+        self.adapter.venue().now_ms().map(|now_ms| self.budget.throttled(now_ms)).unwrap_or_default()
     }
 
     /// Returns the shortest interval at which this many accounts can repeat these queries within

@@ -828,6 +828,7 @@ class Way(google.protobuf.message.Message):
     WEIGHT_PER_MINUTE_FIELD_NUMBER: builtins.int
     TLS_FIELD_NUMBER: builtins.int
     SLOW_ROUND_TRIP_MS_FIELD_NUMBER: builtins.int
+    THROTTLED_STRATEGIES_FIELD_NUMBER: builtins.int
     venue: builtins.str
     address: builtins.str
     """HOST:PORT to which requests go: that of the venue's URL, or of a fallback."""
@@ -840,6 +841,10 @@ class Way(google.protobuf.message.Message):
     """Whether connections to the address use TLS."""
     slow_round_trip_ms: builtins.int
     """Set while the node leads although its way is slow. Since 0.4.0."""
+    @property
+    def throttled_strategies(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
+        """The strategies whose reads the node has refused within the last minute, for lack of request weight. Since 0.6.0."""
+
     def __init__(
         self,
         *,
@@ -850,9 +855,10 @@ class Way(google.protobuf.message.Message):
         weight_per_minute: builtins.int = ...,
         tls: builtins.bool = ...,
         slow_round_trip_ms: builtins.int | None = ...,
+        throttled_strategies: collections.abc.Iterable[builtins.str] | None = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_fault", b"_fault", "_slow_round_trip_ms", b"_slow_round_trip_ms", "fault", b"fault", "slow_round_trip_ms", b"slow_round_trip_ms"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_fault", b"_fault", "_slow_round_trip_ms", b"_slow_round_trip_ms", "address", b"address", "fault", b"fault", "slow_round_trip_ms", b"slow_round_trip_ms", "tls", b"tls", "venue", b"venue", "weight_per_minute", b"weight_per_minute", "weight_used", b"weight_used"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_fault", b"_fault", "_slow_round_trip_ms", b"_slow_round_trip_ms", "address", b"address", "fault", b"fault", "slow_round_trip_ms", b"slow_round_trip_ms", "throttled_strategies", b"throttled_strategies", "tls", b"tls", "venue", b"venue", "weight_per_minute", b"weight_per_minute", "weight_used", b"weight_used"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_fault", b"_fault"]) -> typing.Literal["fault"] | None: ...
     @typing.overload
