@@ -216,6 +216,15 @@ impl CircuitBreaker {
         breaker.is_some_and(|breaker| breaker.awaits_probe(now))
     }
 
+    /// Returns whether this node leads, and answered test orders would begin an early trial. An operator's
+    /// trip is not probed.
+    pub(crate) fn awaits_test_orders(&self) -> bool {
+        let (now, breaker) = self.logged();
+        let is_tripped = self.replica.local().trading().switches.breakers.contains_key(&self.venue);
+        let allows_trial = |breaker| self.observations.lock().failures.allows_early_trial(now, &breaker);
+        self.leads() && !is_tripped && breaker.is_some_and(allows_trial)
+    }
+
     /// Changes the phase if `rule` returns a transition for the log time and the logged breaker. The change
     /// is pending until [`Self::run`] has logged it.
     pub(crate) fn decide(

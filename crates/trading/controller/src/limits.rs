@@ -338,3 +338,9 @@ pub const UNREADABLE_ATTEMPTS: u32 = 4;
 /// Age up to which the time of a doubt is read again each day, also after an operator has accepted that its
 /// rows cannot be read.
 pub const VERIFY_DOUBTS_MS: i64 = 7 * 86_400_000;
+
+/// Time between two test orders while failed orders hold a circuit breaker open.
+pub const TEST_ORDER_INTERVAL: Duration = Duration::from_secs(3);
+
+/// Number of test orders that must be answered in a row to begin an early trial.
+pub const TEST_ORDERS: u32 = 2;

@@ -103,7 +103,11 @@ impl Controller {
 
     /// Probes an exchange and acts on the results, for the life of the node.
     pub(crate) async fn watch_reachability(self, exchange: Arc<SharedExchange>) {
-        tokio::join!(self.keep_probing(&exchange), self.keep_breaker_open_while_lost(&exchange));
+        tokio::join!(
+            self.keep_probing(&exchange),
+            self.keep_breaker_open_while_lost(&exchange),
+            self.keep_sending_test_orders(&exchange)
+        );
     }
 
     /// Keeps the event connections of a take-over open while this node does not lead. It follows the probes,

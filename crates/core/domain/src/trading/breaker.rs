@@ -11,7 +11,7 @@
 //!
 //! Example: five failed orders in a row open it for about 30 s. If the venue then answers a probe, three
 //! trial orders pass; once all three are answered, the breaker closes. If one fails, it opens for 60 s, then
-//! 120 s, at most 300 s.
+//! 120 s, at most 300 s. Answered test orders begin one trial before the pause has ended.
 //!
 //! The log holds the phase, so that it survives a change of leadership. Only the leader counts the answers
 //! that lead to it, in [`venue_failures`]. Cancels pass in every phase except a ban, during which nothing is

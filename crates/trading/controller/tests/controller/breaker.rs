@@ -15,29 +15,52 @@ use tokio::time::sleep;
 use crate::harness::{Harness, refusal_reasons};
 use crate::symbols::within;
 
-/// Makes new orders fail, and nothing else, until the faults are removed.
-async fn fail_orders(harness: &Harness) {
+const ORDER: &str = "/api/v3/order";
+const TEST_ORDER: &str = "/api/v3/order/test";
+
+/// Makes new orders or test orders fail, and nothing else, until the faults are removed.
+async fn fail(harness: &Harness, path: &str) {
     let fault = json!({
         "on": "request",
-        "match": {"method": "POST", "path": "/api/v3/order"},
+        "match": {"method": "POST", "path": path},
         "count": null,
         "do": {"answer": {"status": 503, "executed": false}},
     });
     harness.call_simulator("POST", "/faults", json!({"faults": [fault]})).await;
 }
 
-#[tokio::test(start_paused = true)]
-async fn breaker_stops_orders_until_recovery() {
-    let mut harness = Harness::open().await;
-    let resting = harness.place_resting().await;
-    fail_orders(&harness).await;
-
-    // Five failures in a row open the breaker. It refuses new orders, but not the cancel.
+/// Five failures in a row open the breaker.
+async fn open_by_failed_orders(harness: &mut Harness) {
+    fail(harness, ORDER).await;
     for _ in 0..5 {
         let order = harness.buy().await;
         harness.until_status(order, &[Status::SubmitUnknown]).await;
     }
     harness.until_phase(Phase::Open).await;
+}
+
+/// The pause is at least 27 s. The exchange answers test orders, although real ones still fail.
+#[tokio::test(start_paused = true)]
+async fn test_orders_begin_one_early_trial() {
+    let mut harness = Harness::open().await;
+    open_by_failed_orders(&mut harness).await;
+    within(7, "the trial", async || harness.breaker_phase().await == Some(Phase::HalfOpen)).await;
+
+    harness.buy().await;
+    harness.until_phase(Phase::Open).await;
+    sleep(Duration::from_secs(15)).await;
+    assert_eq!(harness.breaker_phase().await, Some(Phase::Open));
+    within(20, "the same pause ends", async || harness.breaker_phase().await == Some(Phase::HalfOpen)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn breaker_stops_orders_until_recovery() {
+    let mut harness = Harness::open().await;
+    let resting = harness.place_resting().await;
+    fail(&harness, TEST_ORDER).await;
+
+    // The breaker refuses new orders, but not the cancel.
+    open_by_failed_orders(&mut harness).await;
     let submission = harness.submission();
     assert_eq!(refusal_reasons(&harness.propose(submission).await), [Reason::BreakerOpen]);
     harness.cancel(resting).await;

@@ -48,6 +48,13 @@ fn breaker_opens_and_closes_by_itself() {
         // The order must reach the exchange before the fault is set.
         trader.wait_status_soon(resting, "OPEN").await?;
         trader.fail_orders(json!({"answer": {"status": 503, "executed": true}})).await?;
+        // Test orders fail too, so that no early trial begins.
+        let test_orders = json!({"method": "POST", "path": "/api/v3/order/test"});
+        let failure = json!({"answer": {"status": 503, "executed": false}});
+        trader
+            .exchange
+            .arm(&[json!({"on": "request", "match": test_orders, "count": null, "do": failure})])
+            .await?;
         for _ in 0..FAILURES {
             trader.submit(RESTING).await?;
         }
