@@ -735,6 +735,7 @@
  *   stage?: string,
  *   stops_canceled?: number,
  *   stops_kept?: number,
+ *   stops_unguarded?: number,
  *   unknown?: number,
  * }} Progress
  */

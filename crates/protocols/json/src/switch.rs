@@ -55,6 +55,8 @@ record! {
         pub not_canceled_orders: Vec<u64>,
         /// Protective stops that stay.
         pub stops_kept: u64,
+        /// Kept stops that their bots can still cancel.
+        pub stops_unguarded: u64,
         /// Protective stops among the orders to cancel.
         pub stops_canceled: u64,
         /// Null unless the kill switch also closes positions.

@@ -205,6 +205,7 @@ pub(super) fn counts(progress: &MassCancel) -> String {
         (progress.not_canceled, "of direct accounts not canceled"),
         (progress.stops_canceled, "protective stops among them"),
         (progress.stops_kept, "protective stops kept"),
+        (progress.stops_unguarded, "of them can still be canceled by their bots (add --keep-stops)"),
     ];
     let counts =
         [(progress.canceled, "canceled"), (progress.filled, "filled"), (progress.unknown, "unknown")]

@@ -347,6 +347,7 @@ class MassCancel(google.protobuf.message.Message):
     STOPS_KEPT_FIELD_NUMBER: builtins.int
     STOPS_CANCELED_FIELD_NUMBER: builtins.int
     FLATTEN_FIELD_NUMBER: builtins.int
+    STOPS_UNGUARDED_FIELD_NUMBER: builtins.int
     stage: builtins.str
     """`engaged`; `drained` when no order of the scope is being sent; `canceled` when all are closed."""
     canceled: builtins.int
@@ -365,6 +366,8 @@ class MassCancel(google.protobuf.message.Message):
     `unknown`. Since 0.4.0.
     """
     stops_canceled: builtins.int
+    stops_unguarded: builtins.int
+    """The kept stops that their bots can still cancel, although the switch would refuse the next one. Since 0.6.0."""
     @property
     def not_canceled_orders(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.int]: ...
     @property
@@ -385,9 +388,10 @@ class MassCancel(google.protobuf.message.Message):
         stops_kept: builtins.int = ...,
         stops_canceled: builtins.int = ...,
         flatten: global___Flatten | None = ...,
+        stops_unguarded: builtins.int = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["flatten", b"flatten"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["canceled", b"canceled", "filled", b"filled", "flatten", b"flatten", "never_placed", b"never_placed", "not_canceled", b"not_canceled", "not_canceled_orders", b"not_canceled_orders", "open", b"open", "stage", b"stage", "stops_canceled", b"stops_canceled", "stops_kept", b"stops_kept", "unknown", b"unknown"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["canceled", b"canceled", "filled", b"filled", "flatten", b"flatten", "never_placed", b"never_placed", "not_canceled", b"not_canceled", "not_canceled_orders", b"not_canceled_orders", "open", b"open", "stage", b"stage", "stops_canceled", b"stops_canceled", "stops_kept", b"stops_kept", "stops_unguarded", b"stops_unguarded", "unknown", b"unknown"]) -> None: ...
 
 global___MassCancel = MassCancel
 

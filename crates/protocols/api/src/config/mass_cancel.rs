@@ -1,7 +1,7 @@
 //! Converts the progress of a kill switch that cancels orders.
 
 use domain::State;
-use domain::desk::kill_switch;
+use domain::desk::{kill_switch, protection};
 use domain::trading::Subject;
 use domain::trading::mass_cancel::{MassCancel, Stage};
 use wire::v1;
@@ -38,6 +38,9 @@ pub(super) fn progress(state: &State, subject: &Subject) -> Option<v1::MassCance
     let confirmed_stops = kept_stops.iter().filter(|id| is_known(**id)).count();
     let unknown_stops = kept_stops.len() - confirmed_stops;
 
+    let confirmed = kept_stops.iter().filter(|id| is_known(**id)).filter_map(|id| orders.get(*id));
+    let unguarded_stops = confirmed.filter(|stop| protection::is_unguarded(state.desk(), stop)).count();
+
     // The cluster sends no cancels for direct accounts. The first of their orders are listed, and all are
     // counted.
     let mut direct = kill_switch::direct_orders_in(state.desk(), subject).map(|order| order.id.0.0);
@@ -53,6 +56,7 @@ pub(super) fn progress(state: &State, subject: &Subject) -> Option<v1::MassCance
         not_canceled_orders,
         stops_kept: confirmed_stops as u64,
         stops_canceled: canceled_stops,
+        stops_unguarded: unguarded_stops as u64,
         flatten: flatten.as_ref().map(|progress| flatten::progress(state, subject, progress)),
     })
 }

@@ -244,7 +244,24 @@ pub(crate) fn warnings(state: &State, new: &Configuration) -> Vec<String> {
     let unprotected = unprotected_strategies(new).filter(|_| state.level() >= level::PROTECTION).map(|strategy| {
         format!("strategies.{strategy}: protect_positions is not set, so a kill switch, a mode or a breaker can cost its positions their stops; set it to true")
     });
-    [first_of(unset), stranded, first_of(uncounted), first_of(unprotected)].concat()
+    let losing_stops = strategies_losing_stops(new).map(|strategy| {
+        format!("strategies.{strategy}: cancel_after_lease_loss_ms also cancels the Spot stops of a bot that is gone; set keep_stops = true")
+    });
+    [first_of(unset), stranded, first_of(uncounted), first_of(unprotected), first_of(losing_stops)].concat()
+}
+
+/// Returns the strategies whose stops the cluster cancels after the loss of their lease. Futures stops stay
+/// in any case.
+fn strategies_losing_stops(configuration: &Configuration) -> impl Iterator<Item = &StrategyId> {
+    let is_spot_gateway = |id| {
+        let account = configuration.account(id);
+        account.is_some_and(|account| account.mode == AccountMode::Gateway && account.futures.is_none())
+    };
+    let canceling =
+        configuration.strategies().filter(|it| it.cancel_after_lease_loss_ms.is_some() && !it.keep_stops);
+    canceling
+        .filter(move |strategy| strategy.accounts.iter().any(is_spot_gateway))
+        .map(|strategy| &strategy.id)
 }
 
 /// Returns the strategies that trade on a gateway account without `protect_positions`.

@@ -174,6 +174,27 @@ async fn apply_warns_of_countdown_and_missing_mode() {
     );
 }
 
+/// A futures stop stays in either case, but without the flag its bot can still cancel it.
+#[tokio::test]
+async fn mass_cancel_counts_unguarded_stops() {
+    for (cancel_except_stops, unguarded) in [(false, 1), (true, 0)] {
+        let fixture = Fixture::hedged().await;
+        fixture.traded(fixture.entry("long", Long)).await;
+        fixture.rest_long_stop("mm").await;
+
+        let request = v1::SetKillSwitchRequest {
+            subject: Some("all".parse::<wire::switch::Scope>().unwrap().0),
+            engaged: true,
+            cancel: !cancel_except_stops,
+            cancel_except_stops,
+            ..Default::default()
+        };
+        let engaged = fixture.config().set_kill_switch(Request::new(request)).await.unwrap().into_inner();
+        let progress = engaged.mass_cancel.unwrap();
+        assert_eq!((progress.stops_kept, progress.stops_unguarded), (1, unguarded));
+    }
+}
+
 #[tokio::test]
 async fn futures_account_needs_its_level() {
     let settings = v1::FuturesSettings {

@@ -152,8 +152,10 @@ fn stranded_position_ends_by_named_commands() {
 fn crashes_under_exec_lose_the_orders() {
     suite::parallel(async {
         let (_desk, trader) = open().await?;
-        change_desk(&trader, |desk| set_for_strategy(desk, "cancel_after_lease_loss_ms", 5_000.into()))
-            .await?;
+        let cancel_after = |desk: &mut _| set_for_strategy(desk, "cancel_after_lease_loss_ms", 5_000.into());
+        let applied = change_desk(&trader, cancel_after).await?;
+        ensure!(applied.stderr.contains("set keep_stops = true"), "{applied:?}");
+
         let stop = trader.place(STOP, "OPEN").await?;
         let token = trader.run("lease get manual").await?["token"].clone();
         trader.run(&format!("lease release manual --holder manual --token {token}")).await?;

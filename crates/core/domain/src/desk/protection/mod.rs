@@ -29,6 +29,7 @@ pub use lost_stops::LostStop;
 pub use position_stops::{
     Cover, PositionStops, awaits_successor, gives_needed_cover, is_protective_stop, position_behind,
 };
+pub use stop_cancels::is_unguarded;
 
 pub(crate) use activation::reaches_activation;
 pub(crate) use events::{Event, on};

@@ -25,13 +25,8 @@ pub(crate) fn reasons_to_keep_stop(
     let Some(stop) = desk.orders.get(desk.orders.stop_leg_of(order)) else { return Vec::new() };
     let Some(key) = position_stops::position_behind(desk, stop) else { return Vec::new() };
 
-    // The rule holds with `protect_positions`, and under a kill switch that keeps stops. The product
-    // never has the planted bug.
-    let risk = desk.risk();
-    let trader = stop.intent().map(|intent| &intent.trader);
-    let is_protected = desk.protects(&key);
-    let is_kept = risk.subjects_of(&key, trader).any(|subject| desk.trading.switches.keeps_stops(&subject));
-    if (!is_protected && !is_kept) || planted::is_active(planted::Bug::LastStopCanceled) {
+    // The product never has the planted bug.
+    if !is_guarded(desk, &key, stop) || planted::is_active(planted::Bug::LastStopCanceled) {
         return Vec::new();
     }
 
@@ -45,6 +40,19 @@ pub(crate) fn reasons_to_keep_stop(
 
     // A stop that the position does not need can go, whatever the obstacles.
     if !reasons.is_empty() && PositionStops::of(desk, &key).needs(stop) { reasons } else { Vec::new() }
+}
+
+/// Returns whether a bot can cancel the stop of a position, whatever would refuse its successor.
+pub fn is_unguarded(desk: DeskView<'_>, stop: &Order) -> bool {
+    position_stops::position_behind(desk, stop).is_some_and(|key| !is_guarded(desk, &key, stop))
+}
+
+/// Returns whether the rule holds for a stop: with `protect_positions`, and under a kill switch that keeps
+/// stops.
+fn is_guarded(desk: DeskView<'_>, key: &PositionKey, stop: &Order) -> bool {
+    let trader = stop.intent().map(|intent| &intent.trader);
+    let keeps_stops = |subject| desk.trading.switches.keeps_stops(&subject);
+    desk.protects(key) || desk.risk().subjects_of(key, trader).any(keeps_stops)
 }
 
 /// Returns the first kind of cause that would refuse the successor of a stop, from the most general to the
