@@ -251,6 +251,16 @@ pub const STOPS_OUTLAST_REPLACEMENTS: FeatureLevel = FeatureLevel(8);
 /// From this level on, the log takes the venue's word that a trailing stop is activated.
 pub const REPORTED_ACTIVATIONS: FeatureLevel = FeatureLevel(8);
 
+/// From this level on, the cluster places a stop of its own for a part of a position that it has kept the bot
+/// from protecting.
+pub const STAND_IN_STOPS: FeatureLevel = FeatureLevel(8);
+
+/// From this level on, a half-open circuit breaker keeps no bot from canceling its stop.
+pub const TRIALS_ADMIT_CANCELS: FeatureLevel = FeatureLevel(8);
+
+/// From this level on, the state has the part of a Spot position that its bot's closed trades have left.
+pub const REMAINDERS: FeatureLevel = FeatureLevel(8);
+
 impl Default for FeatureLevel {
     fn default() -> Self {
         Self::UNRECORDED

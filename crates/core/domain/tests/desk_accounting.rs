@@ -219,6 +219,7 @@ fn problem(problem: &RiskProblem) -> String {
         RiskProblem::StopLost { cause: LostStop::Passed(order), .. } => format!("stop {order} passed"),
         RiskProblem::StopTooLarge { order, .. } => format!("stop {order} too large"),
         RiskProblem::StopLost { cause: LostStop::Unknown, .. } => "stop unknown since the restore".into(),
+        RiskProblem::StopLost { cause: LostStop::Owed, .. } => "stand-in stop missing".into(),
         RiskProblem::StopLost { cause: LostStop::Missing, .. } => "required stop missing".into(),
         RiskProblem::StopLost { cause: LostStop::Abandoned(order), .. } => format!("stop {order} canceled"),
         RiskProblem::StopLost { cause: LostStop::Failed(order), .. }

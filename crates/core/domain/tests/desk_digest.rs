@@ -14,6 +14,7 @@ use domain::orders::archived::ArchivedOrders;
 use domain::orders::archived_external::ArchivedExternal;
 use domain::orders::command::{OrderAnswer, Signing};
 use domain::orders::id::{ClientOrderId, Tag};
+use domain::orders::options::WorkingType;
 use domain::orders::order::{Authorization, Denial, Sender};
 use domain::orders::reason::{Limit, LimitScope};
 use domain::orders::reason::{Mode, Reason, Scope};
@@ -31,7 +32,9 @@ use domain::trading::lease_loss::{Grant, LeaseLoss};
 use domain::trading::ledger::{Ledger, Ledgers};
 use domain::trading::mass_cancel::{MassCancel, Stage};
 use domain::trading::profit::{DayProfit, PositionSums, Profits};
-use domain::trading::protection::{EndedStop, FailedExits, Protection, StopEnd, SuccessorPass, Watch};
+use domain::trading::protection::{
+    EndedStop, FailedExits, OwedStop, Protection, StopEnd, StopTerms, SuccessorPass, Watch,
+};
 use domain::trading::reconciled::Reconciled;
 use domain::trading::reserve::Reserves;
 use domain::trading::{
@@ -177,6 +180,18 @@ fn failed_exits(image: &mut Image) -> &mut FailedExits {
         are_stops: false,
         cause: Default::default(),
     })
+}
+
+/// Puts a new owed stop into the position's watch, and returns it.
+fn owed_stop(image: &mut Image) -> &mut OwedStop {
+    let terms = StopTerms {
+        trader: name("ann"),
+        stop_price: None,
+        price: None,
+        trailing_delta_bps: None,
+        working_type: None,
+    };
+    watch(image).owed_stop.insert(OwedStop { terms, serial: Serial(1), since: LogTime::ZERO, attempts: 0 })
 }
 
 fn lease_loss(image: &mut Image) -> &mut LeaseLoss {
@@ -486,6 +501,18 @@ pub(crate) const CHANGES: &[Change] = &[
     ("failed exits, stops", |image| failed_exits(image).are_stops = true),
     ("exit clock", |image| _ = image.trading.protection.exit_clocks.insert(name("mm"), LogTime::ZERO)),
     ("old fees", |image| _ = image.trading.protection.old_fees.insert(by_hand(), Decimal::ONE.into())),
+    ("remainder", |image| _ = image.trading.protection.remainders.insert(by_hand(), Decimal::ONE.into())),
+    ("owed stop", |image| _ = owed_stop(image)),
+    ("owed stop, serial", |image| owed_stop(image).serial = Serial(2)),
+    ("owed stop, since", |image| owed_stop(image).since = LogTime::MAX),
+    ("owed stop, attempts", |image| owed_stop(image).attempts = 1),
+    ("owed stop, trader", |image| owed_stop(image).terms.trader = name("bob")),
+    ("owed stop, stop price", |image| owed_stop(image).terms.stop_price = Some(Decimal::ONE)),
+    ("owed stop, price", |image| owed_stop(image).terms.price = Some(Decimal::ONE)),
+    ("owed stop, trailing", |image| owed_stop(image).terms.trailing_delta_bps = Some(0)),
+    ("owed stop, working type", |image| {
+        owed_stop(image).terms.working_type = Some(WorkingType::ContractPrice)
+    }),
     ("entered beside exits", |image| {
         let side = (name("main"), name("BTCUSDT"), Side::Sell);
         image.trading.protection.entered_beside_exits.insert(side, Decimal::ONE.into());
@@ -772,7 +799,8 @@ pub(crate) fn no_field_is_forgotten(image: Image) {
                 holds: _,
                 external: ArchivedExternal { closed_ms: _, watermarks_ms: _ },
             },
-        protection: Protection { watches: _, exit_clocks: _, old_fees: _, entered_beside_exits: _ },
+        protection:
+            Protection { watches: _, exit_clocks: _, old_fees: _, entered_beside_exits: _, remainders: _ },
     } = trading;
     for (_, Incidents { refused_exit: _, ignored_price: _, canceled_stop: _, failed_stop: _ }) in incidents {}
     for (_, LeaseLoss { since: _, grant: _ }) in lease_losses {}

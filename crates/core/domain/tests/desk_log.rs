@@ -17,6 +17,7 @@
 //! | `oco sell Q SYMBOL … target=P [target_type=T] [target_stop=P] [target_key=K]` | submits an OCO list: the stop leg as an order, and a target whose key is that of the stop with `.t` |
 //! | `cancel KEY [lease=L] [token=N] [mode=M]`, `cancel KEY by=NAME` | requests a cancel under a lease, as an operator, or with `by=cluster` as the leader |
 //! | `venue KEY FACT…`, `bot KEY FACT…` | reports a fact, as in `tests/orders.rs`; `as=client` names the order by its client order id. Without KEY, `as=venue` names it by the venue order id `id=V`, and `client=TEXT` by a client order id of any cluster; `account=A`, `symbol=S` report it for another account or symbol; `created=MS` is the time of its creation |
+//! | `stand_in KEY` | takes the step that is due for the stand-in stops of that order's position |
 //! | `resolve KEY` | resolves an order as an operator |
 //! | `adopt ORDER… [strategy=S]`, `show adoption\|late_adoption` | gives orders of `main` to a strategy, by default `mm`; prints what a dry run for `mm` selects, and its warnings; a late one names all futures stops. A report has another program's client order id in `name=` |
 //! | `kill SCOPE [NAME]`, `unkill …`, `mode SCOPE [NAME] MODE`, `breaker VENUE open\|closed`, each with `reason=TEXT` | changes a switch |
@@ -45,7 +46,8 @@ use domain::Audit;
 use domain::desk::{adoption, requests, status};
 use domain::orders::PositionSide;
 use domain::orders::command::{
-    Adoption, Amend, Authority, Cancel, OrderAction, OrderAnswer, Replace, StopStep, Submit, SubmitOco,
+    Adoption, Amend, Authority, Cancel, OrderAction, OrderAnswer, Replace, StandIn, StopStep, Submit,
+    SubmitOco,
 };
 use domain::orders::id::{ClientOrderId, Tag};
 use domain::orders::oco::{Oco, Target};
@@ -244,6 +246,12 @@ scripts! { Script, "tests/desk_log",
     rounded_amounts
     sale_by_hand
     spot_has_no_expiry
+    stand_in_covers_added_coins
+    stand_in_follows_refused_stop
+    stand_in_leaves_remainder
+    stand_in_leaves_with_position
+    stand_in_obeys_operator
+    stand_ins_are_limited
     state_goes_with_order
     stop_for_part_of_position
     stop_is_lost
@@ -266,6 +274,7 @@ scripts! { Script, "tests/desk_log",
     switches
     trading_day
     trailing_stops
+    trial_admits_cancel
     trusted_bots
     two_claims
     unclaimed_order
@@ -565,6 +574,11 @@ impl Script {
                     wall_ms: None,
                 })))
             }
+            "stand_in" => {
+                let order = self.order(args)?;
+                let position = self.state.orders().get(order).ok_or("no such order")?.position_key();
+                Action::Order(Box::new(OrderAction::StandIn(StandIn { position, wall_ms: None })))
+            }
             "resolve" => {
                 let order = self.order(args)?;
                 let audit = audit("ann", command, &order.to_string(), "checked");
@@ -738,6 +752,7 @@ impl Script {
                 let word = next(args)?;
                 let phase = Phase::ALL.into_iter().find(|phase| phase.as_str() == word).ok_or("no phase")?;
                 let pause_ms = args.take_key("pause").map(number).transpose()?.unwrap_or_default();
+                let openings = args.take_key("openings").map_or(Ok(1), str::parse)?;
                 let last = self
                     .state
                     .trading()
@@ -748,7 +763,7 @@ impl Script {
                 TradingAction::TurnBreaker {
                     venue,
                     expected,
-                    turn: BreakerTransition { phase, pause_ms, openings: 1 },
+                    turn: BreakerTransition { phase, pause_ms, openings },
                     audit,
                 }
             }

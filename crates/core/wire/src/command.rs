@@ -283,6 +283,7 @@ impl TryFrom<kind::Action> for Action {
             kind::Action::ReplaceOrder(replace) => order(OrderAction::Replace(replace.try_into()?)),
             kind::Action::AmendOrder(amend) => order(OrderAction::Amend(amend.try_into()?)),
             kind::Action::StopStep(step) => order(OrderAction::StopStep(step.try_into()?)),
+            kind::Action::StandIn(request) => order(OrderAction::StandIn(request.try_into()?)),
             kind::Action::ClosePosition(close) => order(OrderAction::Close(close.try_into()?)),
             kind::Action::ReportOrder(report) => order(OrderAction::Report(report.try_into()?)),
             kind::Action::ResolveOrder(resolve) => order(resolve.try_into()?),
@@ -418,6 +419,7 @@ fn order_kind(action: &OrderAction) -> kind::Action {
         OrderAction::Replace(replace) => kind::Action::ReplaceOrder(replace.into()),
         OrderAction::Amend(amend) => kind::Action::AmendOrder(amend.into()),
         OrderAction::StopStep(step) => kind::Action::StopStep(step.into()),
+        OrderAction::StandIn(request) => kind::Action::StandIn(request.into()),
         OrderAction::Close(close) => kind::Action::ClosePosition(close.into()),
         OrderAction::Report(report) => kind::Action::ReportOrder(report.into()),
         OrderAction::Adopt { adoption, audit } => {

@@ -122,7 +122,7 @@ names! {
     Action::Trading(action) => trading_action_name(action)
 }
 
-names! { ORDER_ACTIONS, order_action_name, OrderAction, "Order::", [Submit, SubmitOco, Cancel, Replace, Amend, Close, StopStep, Report, Resolve, Adopt] }
+names! { ORDER_ACTIONS, order_action_name, OrderAction, "Order::", [Submit, SubmitOco, Cancel, Replace, Amend, Close, StopStep, StandIn, Report, Resolve, Adopt] }
 
 names! {
     TRADING_ACTIONS, trading_action_name, TradingAction, "Trading::",

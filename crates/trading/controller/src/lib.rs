@@ -56,6 +56,7 @@ mod rule_differences;
 mod rules;
 mod sending;
 mod shared_exchange;
+mod stand_ins;
 mod test_orders;
 
 pub use controller::{Account, Accounts, Controller, Observer, Step};

@@ -339,6 +339,10 @@ pub const UNREADABLE_ATTEMPTS: u32 = 4;
 /// rows cannot be read.
 pub const VERIFY_DOUBTS_MS: i64 = 7 * 86_400_000;
 
+/// Time for which a stop is owed before the leader places a stand-in, so that the bot can place its own. It
+/// doubles with each attempt, up to [`LIFTED_TIME_MAX`].
+pub const STAND_IN_DELAY: Duration = Duration::from_secs(2);
+
 /// Time between two test orders while failed orders hold a circuit breaker open.
 pub const TEST_ORDER_INTERVAL: Duration = Duration::from_secs(3);
 

@@ -183,6 +183,7 @@ impl Controller {
                 () = reconciler.keep_opening(), if is_gateway => {}
                 () = reconciler.keep_flattening(), if is_gateway => {}
                 () = self.keep_reinstating(handle, term), if is_gateway && !is_futures => {}
+                () = self.keep_standing_in(handle, term), if is_gateway => {}
                 () = reconciler.keep_verifying() => {}
                 () = reconciler.until_unwatched(), if !is_gateway => {}
             }

@@ -164,8 +164,13 @@ impl Port {
             self.dialect.shows_external_orders && order.owner.as_ref() == Some(strategy);
         let is_own = order.account == *account && (order.strategy == *strategy || is_external_in_own_symbol);
 
+        // For the bot the trades that have left these coins are closed, and it would book their sale on its
+        // present one.
+        let sells_remainder = has_flag(&order, "closing") && order.algorithm == "remainder";
+
         if let Some(order) = Order::from_api(order)
             && is_own
+            && !sells_remainder
         {
             self.cancel_if_disowned(&order);
             self.note_close(&order);

@@ -37,7 +37,7 @@ pub(crate) struct Order {
     pub(crate) leg: Option<Leg>,
     pub(crate) stage: Stage,
     pub(crate) origin: Origin,
-    /// Whether a flatten has placed it.
+    /// Whether the cluster has placed it: for a flatten, or as a stand-in stop.
     pub(crate) is_closing: bool,
     /// The reason why the exchange itself has placed it, if it has.
     pub(crate) forced: ForcedCause,

@@ -114,7 +114,7 @@ impl Port {
 
     /// Publishes the part of a balance event that concerns the strategy, if there is one.
     async fn publish_own_part(&self, event: String) -> Result<(), Error> {
-        let own_part = if self.settings.own_balances {
+        let own_part = if self.changes_balances() {
             self.narrowed_event(&event).await?
         } else {
             (self.dialect.own_part)(event, &self.last_desk())

@@ -842,6 +842,7 @@ class Order(google.protobuf.message.Message):
         - `archived`: moved to the history. The reply to a write then has only the key and the filled quantity; Get returns the rest.
         - `unconfirmed`: the status or the filled quantity rests on a bot's report alone.
         - `closing`: a kill switch has sent the order to close a position, or to replace a stop that it has canceled. Since 0.4.0.
+          Since 0.6.0 a stand-in stop has it too.
         - `made_reducing`: the cluster has added `reduce_only`, because the order could pass only as an exit. Since 0.5.0.
         - `activated`: a trailing TAKE_PROFIT on futures whose `stop_price` the mark price has reached. It gives cover. Since 0.5.0.
         """

@@ -70,8 +70,8 @@ impl Drop for HoldGuard<'_> {
     }
 }
 
-/// Returns whether a command has a new order. A replacement, an amendment and each step of a flatten
-/// (`Close`, `StopStep`), by which a kill switch closes a position, count as one; a cancel does not.
+/// Returns whether a command has a new order. A replacement, an amendment, each step of a flatten (`Close`,
+/// `StopStep`) and that of a stand-in stop count as one; a cancel does not.
 pub(crate) fn has_new_order(commands: &[Command]) -> bool {
     commands.iter().any(|command| any_new_order(&command.action, &|_| true))
 }
@@ -83,7 +83,10 @@ pub(crate) fn any_new_order(action: &Action, matches: &impl Fn(&OrderAction) -> 
             let is_new = order.submit().is_some()
                 || matches!(
                     **order,
-                    OrderAction::Amend(_) | OrderAction::Close(_) | OrderAction::StopStep(_)
+                    OrderAction::Amend(_)
+                        | OrderAction::Close(_)
+                        | OrderAction::StopStep(_)
+                        | OrderAction::StandIn(_)
                 );
             is_new && matches(order)
         }
@@ -100,6 +103,7 @@ fn account_and_symbol<'a>(order: &'a OrderAction, state: &'a State) -> Option<(&
         }
         OrderAction::Close(close) => Some((&close.position.account, &close.position.symbol)),
         OrderAction::StopStep(step) => Some((&step.position.account, &step.position.symbol)),
+        OrderAction::StandIn(request) => Some((&request.position.account, &request.position.symbol)),
         _ => order.submit().map(|submit| (&submit.intent.account, &submit.intent.symbol)),
     }
 }

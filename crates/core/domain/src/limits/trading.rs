@@ -252,3 +252,10 @@ pub const LIFTED_MS_MAX: u64 = 5_000;
 /// Time after which a stop that its bot has canceled counts as lost, if the venue has not shown the order
 /// that was to follow it. The problem must show within 10 s.
 pub const SUCCESSOR_MS_MAX: u64 = 5_000;
+
+/// Time after which a stop that the cluster owes counts as lost, if the venue has not shown its stand-in.
+pub const OWED_MS_MAX: u64 = 5_000;
+
+/// Maximum number of stand-in stops of one position. Binance allows five stops in a Spot symbol, and the bot
+/// needs two while it moves its own. A part that needs a further one is the problem `stop_lost`.
+pub const STAND_INS_MAX: usize = 3;

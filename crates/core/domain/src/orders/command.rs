@@ -34,6 +34,7 @@ pub enum OrderAction {
     Amend(Amend),
     Close(Close),
     StopStep(StopStep),
+    StandIn(StandIn),
     /// Adds a report to the evidence of an order. A repetition is harmless.
     Report(Report),
     /// Applies an operator's decision about an order that the reports leave unresolved.
@@ -188,6 +189,14 @@ pub struct StopStep {
     pub wall_ms: Option<i64>,
 }
 
+/// Places or withdraws a stand-in stop of a position, whichever is due. Sent by the leader.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StandIn {
+    pub position: PositionKey,
+    /// Same as in [`Submit`].
+    pub wall_ms: Option<i64>,
+}
+
 /// Answer to a command on an order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OrderAnswer {
@@ -236,6 +245,7 @@ impl OrderAction {
             | Self::Amend(_)
             | Self::Close(_)
             | Self::StopStep(_)
+            | Self::StandIn(_)
             | Self::Report(_)
             | Self::Resolve { .. }
             | Self::Adopt { .. } => None,
@@ -251,6 +261,7 @@ impl OrderAction {
             | Self::Amend(Amend { wall_ms, .. })
             | Self::Close(Close { wall_ms, .. })
             | Self::StopStep(StopStep { wall_ms, .. })
+            | Self::StandIn(StandIn { wall_ms, .. })
             | Self::Replace(Replace { submit: Submit { wall_ms, .. }, .. }) => *wall_ms = Some(now_ms),
             Self::Report(_) | Self::Resolve { .. } | Self::Adopt { .. } => {}
         }
@@ -276,6 +287,7 @@ impl OrderAction {
             Self::Amend(amend) => Some(&amend.account),
             Self::Close(close) => Some(&close.position.account),
             Self::StopStep(step) => Some(&step.position.account),
+            Self::StandIn(request) => Some(&request.position.account),
             _ => {
                 let submit = self.submit()?;
                 (submit.sender == Sender::Cluster).then_some(&submit.intent.account)
@@ -311,7 +323,7 @@ impl OrderAction {
             Self::Cancel(Cancel { by: Authority::Cluster, .. }) => FIXED_BYTES,
             Self::Amend(amend) => amend.lease.as_str().len() + NAME_BYTES_MAX + FIXED_BYTES,
             // The name of the scope, and the account, the symbol and the strategy of the position.
-            Self::Close(_) | Self::StopStep(_) => 4 * NAME_BYTES_MAX + FIXED_BYTES,
+            Self::Close(_) | Self::StopStep(_) | Self::StandIn(_) => 4 * NAME_BYTES_MAX + FIXED_BYTES,
             Self::Report(report) => report.bytes(),
             // An encoded id has at most ten bytes.
             Self::Adopt { adoption, audit } => {
@@ -328,18 +340,24 @@ impl OrderAction {
             | Self::Replace(_)
             | Self::Amend(_)
             | Self::Close(_)
-            | Self::StopStep(_) => ORDER_ANSWER_BYTES_MAX,
+            | Self::StopStep(_)
+            | Self::StandIn(_) => ORDER_ANSWER_BYTES_MAX,
             Self::SubmitOco(_) => 2 * ORDER_ANSWER_BYTES_MAX,
             Self::Report(_) | Self::Resolve { .. } | Self::Adopt { .. } => REPORT_ANSWER_BYTES_MAX,
         }
     }
 
-    /// Returns whether the command runs even if disk space is low: it frees space, or closes a position for a
-    /// kill switch.
+    /// Returns whether the command runs even if disk space is low: it frees space, or closes or protects a
+    /// position for the cluster.
     pub fn frees_space(&self) -> bool {
         matches!(
             self,
-            Self::Cancel(_) | Self::Close(_) | Self::StopStep(_) | Self::Report(_) | Self::Resolve { .. }
+            Self::Cancel(_)
+                | Self::Close(_)
+                | Self::StopStep(_)
+                | Self::StandIn(_)
+                | Self::Report(_)
+                | Self::Resolve { .. }
         )
     }
 }

@@ -312,6 +312,11 @@ impl Reason {
         }
     }
 
+    /// Returns whether the caller does not hold the lease that its request needs.
+    pub(crate) fn is_about_lease(&self) -> bool {
+        matches!(self, Self::LeaseFree | Self::Fenced { .. } | Self::WrongLease { .. })
+    }
+
     /// Returns whether a risk control of the desk rejects a valid order of a bot that may trade. Rules
     /// require a record of that. Rejections by the message rate are not recorded: their number has no limit.
     pub fn is_risk_control(&self) -> bool {

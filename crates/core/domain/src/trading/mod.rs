@@ -68,6 +68,7 @@ pub mod protection;
 pub mod rate;
 pub mod reconciled;
 pub mod records;
+mod remainders;
 pub mod reserve;
 mod risk_view;
 pub mod scope;

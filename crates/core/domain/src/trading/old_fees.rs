@@ -41,10 +41,11 @@ impl Trading {
     }
 
     /// Forgets the old fees of a position that an operator has set to zero. They would count as coins to sell
-    /// otherwise.
+    /// otherwise. Its remainder is gone too.
     pub(crate) fn forget_old_fees_if_flat(&mut self, key: &PositionKey) {
         if self.quantity(key).is_zero() {
             self.protection.old_fees.remove(key);
+            self.protection.remainders.remove(key);
         }
     }
 }

@@ -5,11 +5,12 @@ use std::collections::BTreeMap;
 
 use crate::digest::Hasher;
 use crate::orders::id::OrderId;
-use crate::orders::intent::Side;
+use crate::orders::intent::{Intent, Side};
+use crate::orders::options::WorkingType;
 use crate::orders::report::Text;
 use crate::trading::scope::{PositionKey, SymbolSide};
 use crate::trading::total::Total;
-use crate::{LogTime, Serial, StrategyId};
+use crate::{Decimal, LogTime, Serial, StrategyId, TraderId};
 
 /// Records about the stops and exits of all positions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -22,6 +23,8 @@ pub struct Protection {
     pub old_fees: BTreeMap<PositionKey, Total>,
     /// Quantity that entries have filled on a side for as long as that has had reducing orders. Never zero.
     pub entered_beside_exits: BTreeMap<SymbolSide, Total>,
+    /// Coins that the closed trades of a strategy have left in its Spot position. Never zero.
+    pub remainders: BTreeMap<PositionKey, Total>,
 }
 
 /// A *watch* is the recent history of the stops and exits of one open position, such as how its last stop has
@@ -38,6 +41,30 @@ pub struct Watch {
     pub failed_exits: Option<FailedExits>,
     /// Stops that the bot has canceled, and for which it has not placed another stop yet.
     pub passes: BTreeMap<OrderId, SuccessorPass>,
+    pub owed_stop: Option<OwedStop>,
+}
+
+/// Stop that the cluster must place for the uncovered part of a position, because it has kept the bot from
+/// doing so.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OwedStop {
+    pub terms: StopTerms,
+    /// Serial of the last refusal or fill that has caused the debt. A confirmed stop from after it pays it.
+    pub serial: Serial,
+    pub since: LogTime,
+    /// Stand-in stops that the leader has tried to place for it.
+    pub attempts: u32,
+}
+
+/// The parts of a bot's stop-loss that a stand-in stop copies.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StopTerms {
+    /// The stand-in is an order of this trader, so that its switches and modes hold for it too.
+    pub trader: TraderId,
+    pub stop_price: Option<Decimal>,
+    pub price: Option<Decimal>,
+    pub trailing_delta_bps: Option<u32>,
+    pub working_type: Option<WorkingType>,
 }
 
 /// A *pass* admits the successor of one canceled stop, beyond every message rate.
@@ -92,7 +119,7 @@ pub struct FailedExits {
 impl Protection {
     /// Adds all records to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
-        let Self { watches, exit_clocks, old_fees, entered_beside_exits } = self;
+        let Self { watches, exit_clocks, old_fees, entered_beside_exits, remainders } = self;
         for (key, watch) in watches {
             key.feed(hasher.bytes(b"watch"));
             watch.feed(hasher);
@@ -108,6 +135,10 @@ impl Protection {
             hasher.bytes(b"entered").bytes(account.as_str().as_bytes()).bytes(symbol.as_str().as_bytes());
             entered.feed(hasher.u64(*side as u64));
         }
+        for (key, remainder) in remainders {
+            key.feed(hasher.bytes(b"remainder"));
+            remainder.feed(hasher);
+        }
     }
 }
 
@@ -121,11 +152,12 @@ impl Watch {
             acknowledged: None,
             failed_exits: None,
             passes: BTreeMap::new(),
+            owed_stop: None,
         }
     }
 
     fn feed(&self, hasher: &mut Hasher) {
-        let Self { side, ended_stop, uncovered_since, acknowledged, failed_exits, passes } = self;
+        let Self { side, ended_stop, uncovered_since, acknowledged, failed_exits, passes, owed_stop } = self;
         hasher.u64(*side as u64).option(uncovered_since.map(LogTime::as_ns));
         hasher.option(acknowledged.map(|serial| serial.0)).u64(passes.len() as u64);
 
@@ -140,5 +172,30 @@ impl Watch {
             hasher.bytes(b"failed exits").u64(first_at.as_ns()).u64(last_at.as_ns());
             hasher.u64((*are_stops).into()).bytes(cause.as_str().as_bytes());
         }
+        if let Some(OwedStop { terms, serial, since, attempts }) = owed_stop {
+            terms.feed(hasher.bytes(b"owed stop").u64(serial.0).u64(since.as_ns()).u64((*attempts).into()));
+        }
+    }
+}
+
+impl StopTerms {
+    /// Returns the terms of a stop-loss. A futures take-profit is one once it trails, and its stop price has
+    /// only activated it.
+    pub(crate) fn of(stop: &Intent) -> Self {
+        Self {
+            trader: stop.trader.clone(),
+            stop_price: stop.stop_price.filter(|_| stop.order_type.is_stop_loss()),
+            price: stop.price,
+            trailing_delta_bps: stop.options.trailing_delta_bps,
+            working_type: stop.options.working_type,
+        }
+    }
+
+    fn feed(&self, hasher: &mut Hasher) {
+        let Self { trader, stop_price, price, trailing_delta_bps, working_type } = self;
+        hasher.bytes(trader.as_str().as_bytes());
+        Decimal::feed_option(*stop_price, hasher);
+        Decimal::feed_option(*price, hasher);
+        hasher.option(trailing_delta_bps.map(u64::from)).option(working_type.map(|it| it as u64));
     }
 }

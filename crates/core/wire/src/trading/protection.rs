@@ -7,8 +7,11 @@
 
 use domain::StrategyId;
 use domain::orders::OrderId;
+use domain::orders::command::StandIn;
 use domain::trading::command::TradingAction;
-use domain::trading::protection::{EndedStop, FailedExits, Protection, StopEnd, SuccessorPass, Watch};
+use domain::trading::protection::{
+    EndedStop, FailedExits, OwedStop, Protection, StopEnd, StopTerms, SuccessorPass, Watch,
+};
 use domain::trading::scope::SymbolSide;
 use domain::trading::{PositionKey, Total};
 use domain::{Audit, LogTime};
@@ -37,7 +40,10 @@ pub(crate) fn action_of(message: log::AcknowledgeLostStop) -> Result<TradingActi
 }
 
 stored! {
-    Protection as log::ProtectionRow { watches, exit_clocks, old_fees, entered_beside_exits }
+    Protection as log::ProtectionRow { watches, exit_clocks, old_fees, entered_beside_exits, remainders }
+    OwedStop as row::OwedStop { terms, serial, since: since_ns, attempts }
+    StopTerms as row::StopTerms { trader, stop_price, price, trailing_delta_bps, working_type }
+    StandIn as log::StandIn { position, wall_ms }
     EndedStop as row::EndedStop { order, end, covered, uncovered }
     FailedExits as row::FailedExits { first_at: first_at_ns, last_at: last_at_ns, are_stops, cause }
 }
@@ -46,7 +52,7 @@ stored_map! {
     PositionKey => Watch as row::Watch {
         key => {
             side, ended_stop, uncovered_since: uncovered_since_ns, acknowledged, failed_exits, passes:
-            reservations
+            reservations, owed_stop
         }
     }
     OrderId => SuccessorPass as row::Reservation { stop => has_exit }

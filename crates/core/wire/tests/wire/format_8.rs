@@ -1,13 +1,22 @@
-//! Format 8: the commands on the journal.
+//! Format 8: the commands on the journal, and on stand-in stops.
 
+use domain::orders::command::{OrderAction, StandIn};
 use domain::{Action, Command, FeatureLevel, LogTime, Stamp};
 use proptest::prelude::*;
 use wire::{Payload, decode_payload, encode_payload, required_level};
 
+fn new_action() -> impl Strategy<Value = Action> {
+    let stand_in = (crate::any::trading::position_key(), any::<Option<i64>>())
+        .prop_map(|(position, wall_ms)| OrderAction::StandIn(StandIn { position, wall_ms }));
+    prop_oneof![
+        9 => crate::any::journal::action().prop_map(|action| Action::Trading(Box::new(action))),
+        1 => stand_in.prop_map(|action| Action::Order(Box::new(action))),
+    ]
+}
+
 proptest! {
     #[test]
-    fn journal_commands_round_trip(action in crate::any::journal::action()) {
-        let action = Action::Trading(Box::new(action));
+    fn new_commands_round_trip(action in new_action()) {
         prop_assert_eq!(required_level(&action), FeatureLevel(8));
 
         // The rest of an entry has less than 64 bytes.

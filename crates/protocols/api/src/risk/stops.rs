@@ -41,6 +41,9 @@ pub(super) fn lost(state: &State, position: &PositionKey, cause: LostStop) -> De
         LostStop::Unknown => other_cause(
             "one from after the backup may have ended; decide before you release the kill switch".into(),
         ),
+        LostStop::Owed => other_cause(
+            "the cluster has kept its bot from placing one, and cannot place a stand-in stop now".into(),
+        ),
         LostStop::Missing => other_cause(format!(
             "stop_required is set, and none was placed in {} s",
             UNCOVERED_MS_MAX / 1_000

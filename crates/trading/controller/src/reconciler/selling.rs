@@ -184,6 +184,10 @@ impl Pass<'_> {
         {
             return residual(format!("it was not sold, and has its stop again{}", self.last_failure(key)));
         }
+
+        // A bot books no sale that exceeds its trade, so the remainder of earlier ones gets a later round.
+        let open_trade = self.state.trading().open_trade(key);
+        let wanted = if is_enough(open_trade) { wanted.min(open_trade) } else { wanted };
         Ok(wanted.decimal().rounded_down_to(self.listed(&key.symbol, instrument).step))
     }
 

@@ -31,6 +31,7 @@ mod reachability;
 mod replace;
 mod rules;
 mod silent_stream;
+mod stand_ins;
 mod standby;
 mod stop_cancels;
 mod stop_polling;

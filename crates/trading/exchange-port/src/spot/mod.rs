@@ -6,7 +6,8 @@
 //! | `terms`, `oco`, `place`, `quote` | the parameters of an order and of a list; their placement; orders by quote quantity |
 //! | `cancel`, `query` | cancels and replacements; queries of orders and lists |
 //! | `changes`, `json` | the events of orders; Binance's formats |
-//! | `wallet`, `own_coins`, `rules` | the routes below `/sapi`; the strategy's part of the balances; the rules of a symbol |
+//! | `wallet`, `rules` | the routes below `/sapi`; the rules of a symbol |
+//! | `own_coins`, `stand_in_coins` | the strategy's part of the balances; the coins that the cluster's stops lock |
 
 mod cancel;
 mod changes;
@@ -18,6 +19,7 @@ mod query;
 mod quote;
 mod routes;
 mod rules;
+mod stand_in_coins;
 mod terms;
 mod wallet;
 

@@ -24,7 +24,7 @@ use crate::refusal::Refusal;
 use crate::routes::Reply;
 
 /// The names of the asset, the free amount and the locked amount in a row of balances.
-type Fields = [&'static str; 3];
+pub(super) type Fields = [&'static str; 3];
 
 const OF_ACCOUNT: Fields = ["asset", "free", "locked"];
 const OF_WALLET: Fields = ["coin", "free", "locked"];
@@ -77,7 +77,8 @@ impl OwnCoins {
 }
 
 impl Port {
-    /// Narrows the balances in the answer to a signed read, if the settings ask for that.
+    /// Narrows the balances in the answer to a signed read, if the settings ask for that, and frees the
+    /// coins of the cluster's stops.
     pub(super) async fn narrowed(
         &self,
         path: &str,
@@ -86,7 +87,7 @@ impl Port {
     ) -> Result<Reply, Refusal> {
         // `pointer` is the JSON pointer to the list of balances. It is empty if the answer is that list.
         let (pointer, fields) = match path {
-            _ if !self.settings.own_balances => return Ok(reply),
+            _ if !self.changes_balances() => return Ok(reply),
             ACCOUNT => ("/balances", OF_ACCOUNT),
             USER_ASSETS => ("", OF_ACCOUNT),
             ALL_COINS => ("", OF_WALLET),
@@ -102,8 +103,14 @@ impl Port {
         let coins = self.own_coins(deadline).await?;
         if let Some(rows) = answer.pointer_mut(pointer) {
             coins.narrow(rows, fields);
+            self.stand_in_coins().show_as_free(rows, fields);
         }
         Ok(answer.into())
+    }
+
+    /// Returns whether the bot sees other balances than the exchange has.
+    pub(crate) fn changes_balances(&self) -> bool {
+        self.settings.own_balances || !self.stand_in_coins().is_empty()
     }
 
     /// Narrows a balance event. A deposit or a withdrawal of an own coin changes no position, so it has no
@@ -119,6 +126,7 @@ impl Port {
         }
         if let Some(rows) = event.get_mut("B") {
             coins.narrow(rows, OF_EVENT);
+            self.stand_in_coins().show_as_free(rows, OF_EVENT);
         }
         Ok(Some(event.to_string()))
     }
@@ -142,8 +150,13 @@ impl Port {
         }
     }
 
-    /// Reads the strategy's positions from the cluster, and returns its own coins.
+    /// Reads the strategy's positions from the cluster, and returns its own coins. Without
+    /// `--own-balances` it has none.
     async fn own_coins(&self, Deadline { retry_deadline, limit }: Deadline) -> Result<OwnCoins, Error> {
+        if !self.settings.own_balances {
+            return Ok(OwnCoins(BTreeMap::new()));
+        }
+
         let request = &v1::PositionsRequest {
             account: self.settings.account.clone(),
             strategy: self.settings.strategy.clone(),

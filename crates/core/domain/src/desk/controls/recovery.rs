@@ -3,6 +3,7 @@
 //! The log has lost its end, so a command in it may have been taken back, and its positions may be wrong. The
 //! cluster must never send an order or cancel a stop because of such a command.
 
+use crate::desk::protection::{self, Event};
 use crate::desk::{DeskMut, order_store, requests};
 use crate::orders::OrderId;
 use crate::{Serial, level};
@@ -21,6 +22,7 @@ pub(crate) fn begin_recovery(desk: &mut DeskMut<'_>) {
     desk.trading.reconciled.terms.clear();
     // A lift is the cancel of a stop for a sale. The lost part of the log may have that sale already.
     requests::end_lifts(desk);
+    protection::on(desk, Event::Recovering);
 
     // The leader repeats a pending cancel until the order is closed. That would take the stops of
     // positions away.

@@ -1,6 +1,7 @@
 //! Keeps the record of each [`LiftedStop`] for as long as the cluster is responsible for that stop.
 //!
-//! `is_closing` marks the orders that the cluster has made itself, so a stop with it is a reinstated one.
+//! `is_closing` marks the orders that the cluster has made itself, so a stop with it is a reinstated one, or
+//! a stand-in.
 
 use super::flatten;
 use crate::Serial;
@@ -8,8 +9,8 @@ use crate::desk::{DeskMut, DeskView, bots};
 use crate::limits::REINSTATEMENTS_MAX;
 use crate::orders::table::Row;
 use crate::orders::{Order, OrderId, OrderType, Reason, Side, Status, TermAndTime};
-use crate::trading::PositionKey;
 use crate::trading::flatten::LiftedStop;
+use crate::trading::{Market, PositionKey};
 
 /// Returns the lifted and the reinstated stops of a position.
 pub fn lifted_stops_of<'a>(desk: DeskView<'a>, key: &PositionKey) -> Vec<(&'a Row, &'a LiftedStop)> {
@@ -49,10 +50,11 @@ pub fn reasons_against_reinstating(
     key: &PositionKey,
     present: TermAndTime,
 ) -> Vec<Reason> {
-    // Until a sale has its outcome, it is unknown what the stop must cover.
+    // Until a Spot sale has its outcome, it is unknown what the stop must cover.
     let is_undecided = |order: &&Row| {
         let is_market = order.intent().is_some_and(|intent| intent.order_type == OrderType::Market);
         order.position_key() == *key
+            && order.market == Market::Spot
             && order.side() == Some(Side::Sell)
             && order.authorization.is_some()
             && !order.flags().forgotten
@@ -107,10 +109,10 @@ fn is_still_lifted(desk: DeskView<'_>, stop: &Order, lifted: &LiftedStop) -> boo
     let Some(end) = stop.end_at_venue() else { return true };
 
     // A lifted stop must come back unless it was filled. A reinstated one is tried again only if the
-    // venue never showed it.
+    // venue never showed it. A stand-in has no attempts, because its debt brings the next one.
     let is_missing = match lifted.cancel {
         Some(_) => end != Status::Filled,
-        None => !stop.venue.is_alive() && lifted.attempts < REINSTATEMENTS_MAX,
+        None => !stop.venue.is_alive() && (1..REINSTATEMENTS_MAX).contains(&lifted.attempts),
     };
 
     // The strategy's next stop replaces a reinstated one, whatever its size.

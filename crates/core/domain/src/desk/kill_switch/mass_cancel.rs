@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use super::{flatten, kept_stops, residuals, scope};
 use crate::desk::DeskMut;
+use crate::desk::protection::{self, Event};
 use crate::orders::{Order, OrderId};
 use crate::trading::command::TradingAnswer;
 use crate::trading::mass_cancel::{MassCancel, Stage};
@@ -26,6 +27,7 @@ pub(crate) fn begin_mass_cancel(desk: &mut DeskMut<'_>, subject: Subject, keep_s
     for (account, symbol) in &symbols {
         kept_stops::keep_restored_lists_whole(desk, account, symbol);
     }
+    protection::on(desk, Event::MassCancelBegun);
 }
 
 /// Creates the record of a mass cancel with its orders and its kept stops, or updates the one that is
@@ -37,12 +39,15 @@ fn list_orders_to_cancel(desk: &mut DeskMut<'_>, subject: Subject, keep_stops: b
     let keeps_stops = keep_stops && desk.clock.level >= level::PROTECTION;
     let flatten = flatten.then(|| flatten::new_flatten(desk.view(), &subject));
 
-    // A stop that is to be canceled must not be placed again by an earlier flatten.
+    // A stop that is to be canceled must not be placed again by an earlier flatten. Futures stops stay.
     let orders = &*desk.orders;
     if !keep_stops {
         let Trading { configuration, switches, .. } = &mut **desk.trading;
-        let is_in_scope =
-            |stop: OrderId| orders.get(stop).is_some_and(|stop| scope::covers(configuration, &subject, stop));
+        let is_in_scope = |stop: OrderId| {
+            orders.get(stop).is_some_and(|stop| {
+                stop.market == Market::Spot && scope::covers(configuration, &subject, stop)
+            })
+        };
         switches.lifted_stops.retain(|stop, _| !is_in_scope(*stop));
     }
 

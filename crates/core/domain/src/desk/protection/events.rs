@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{allowance, failed_exits, fills, incidents, watches};
+use super::{allowance, failed_exits, fills, incidents, owed_stops, watches};
 use crate::desk::DeskMut;
 use crate::orders::{Intent, Order, OrderId, Reason};
 use crate::trading::incident::IgnoredPrice;
@@ -29,6 +29,11 @@ pub(crate) enum Event<'a> {
     BotCancels {
         order: &'a Order,
         lease: &'a LeaseName,
+    },
+    /// The checks have refused a bot's cancel.
+    CancelRefused {
+        order: &'a Order,
+        reasons: &'a [Reason],
     },
     /// A bot is about to replace a standing stop.
     BotReplacesStop {
@@ -61,6 +66,11 @@ pub(crate) enum Event<'a> {
     RestoredStopTaken(&'a PositionKey),
     /// An operator accepts that a position has lost its stop.
     LossAcknowledged(&'a PositionKey),
+    /// The leader makes an attempt to place the stop that a position is owed.
+    PlacingStandIn(&'a PositionKey),
+    MassCancelBegun,
+    /// The log has lost its end, by a restore or a recovery.
+    Recovering,
     /// These leases have another holder, or none.
     BotsEnded(&'a BTreeSet<Key>),
     Reconfigured,
@@ -74,12 +84,14 @@ pub(crate) fn on(desk: &mut DeskMut<'_>, event: Event<'_>) {
         Event::Refused { intent, overlap, reasons } => {
             failed_exits::note_refusal(desk, intent, overlap, reasons);
             incidents::note_refused_exit(desk, intent, overlap, reasons);
+            owed_stops::note_refused_order(desk, intent, overlap, reasons);
         }
         Event::Authorizing(order) => allowance::use_allowance(desk, order),
         Event::Authorized(order) => incidents::note_authorized(desk, order),
         Event::Added(order) => allowance::use_pass(desk, order),
 
         Event::BotCancels { order, lease } => allowance::grant_pass(desk, order, lease),
+        Event::CancelRefused { order, reasons } => owed_stops::note_refused_cancel(desk, order, reasons),
         Event::BotReplacesStop { stop, successor } => {
             // A stop that gives way to a sale is canceled without a next stop, which the bot may place
             // later.
@@ -96,33 +108,46 @@ pub(crate) fn on(desk: &mut DeskMut<'_>, event: Event<'_>) {
             if is_first {
                 watches::note_ended_order(desk, order, end);
             }
+            owed_stops::note_cancel(desk, order, end);
         }
         Event::CancelForced(order) => watches::note_forced_cancel(desk, order),
 
         Event::OrderChanged { before, order } => {
             fills::count_entered(desk, before, order);
             let Some(before) = before else { return };
-            fills::write_off_fees(desk, before, order);
+            fills::follow_sale(desk, before, order);
+            owed_stops::note_fills(desk, before, order);
 
             // An order that was closed before has been judged then.
             if before.end_at_venue().is_none() && desk.view().is_under_protection(order.account()) {
                 watches::note_closed_order(desk, order);
                 failed_exits::note_outcome(desk, before, order);
+                owed_stops::note_unsent_order(desk, order);
             }
         }
         Event::TriggerFailed(order) => incidents::note_failed_stop(desk, order),
         Event::PositionChanged(position) => {
             incidents::note_position(desk, position);
             watches::follow_watches(desk, position);
+            owed_stops::review(desk, position);
         }
         Event::PriceIgnored { position, price } => {
             incidents::change_incidents(desk, position.clone(), |record| record.ignored_price = Some(price));
         }
 
         Event::RestoredStopTaken(position) => watches::note_stop_not_moved(desk, position),
-        Event::LossAcknowledged(position) => watches::note_acknowledgement(desk, position),
+        Event::LossAcknowledged(position) => {
+            watches::note_acknowledgement(desk, position);
+            owed_stops::review(desk, position);
+        }
+        Event::PlacingStandIn(position) => owed_stops::count_attempt(desk, position),
+        Event::MassCancelBegun => owed_stops::review_all(desk),
+        Event::Recovering => owed_stops::forget_all(desk),
         Event::BotsEnded(leases) => watches::note_ended_bots(desk, leases),
-        Event::Reconfigured => watches::follow_all_watches(desk),
+        Event::Reconfigured => {
+            watches::follow_all_watches(desk);
+            owed_stops::review_all(desk);
+        }
         Event::Enabled => fills::write_off_earlier_fees(desk),
     }
 }

@@ -30,9 +30,7 @@ pub(super) fn note_outcome(desk: &mut DeskMut<'_>, before: &Order, order: &Order
 pub(super) fn note_refusal(desk: &mut DeskMut<'_>, intent: &Intent, overlap: Overlap, reasons: &[Reason]) {
     // The exits of a fenced bot must fail, so they get no cause and do not count. The refusal is still
     // noted: the lease can have expired between the cancel of a stop and the next stop.
-    let has_lease = |reason: &&Reason| {
-        !matches!(reason, Reason::LeaseFree | Reason::Fenced { .. } | Reason::WrongLease { .. })
-    };
+    let has_lease = |reason: &&Reason| !reason.is_about_lease();
 
     // The message of a reason differs between builds, so only its name can be a part of the state.
     let name = reasons.first().filter(has_lease).map(|reason| reason.limit_name().unwrap_or(reason.code()));

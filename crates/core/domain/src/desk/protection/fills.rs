@@ -1,26 +1,36 @@
-//! Follows the fills that change how later orders are judged: sales that leave old fees, and futures entries
-//! beside a reducing order.
+//! Follows the fills that change how later orders are judged: sales that leave old fees or a remainder, and
+//! futures entries beside a reducing order.
 
 use crate::desk::DeskMut;
+use crate::level;
 use crate::orders::{Order, Side};
 use crate::trading::exit::excess_max;
 use crate::trading::exposure::{symbol_side_of, update_or_remove};
 use crate::trading::{Market, Total};
 
-/// Counts the amount by which a sale has exceeded its strategy's position as old fees, at the moment when
-/// the sale is settled.
-pub(super) fn write_off_fees(desk: &mut DeskMut<'_>, before: &Order, order: &Order) {
+/// Follows a sale at the moment when it is settled. The amount by which it has exceeded its strategy's
+/// position counts as old fees, and what it has left of a trade that is too small to sell as a remainder.
+pub(super) fn follow_sale(desk: &mut DeskMut<'_>, before: &Order, order: &Order) {
     let has_settled = before.settled_at.is_none() && order.settled_at.is_some();
     let is_sale =
         order.market == Market::Spot && order.acting_strategy().is_some() && order.side() == Some(Side::Sell);
-    if has_settled && is_sale && desk.view().is_under_protection(order.account()) {
-        // A deficit beyond `excess_max` is a short position, unless the strategy has sold exactly what it
-        // has bought.
-        desk.trading.write_off_fees(&order.position_key(), excess_max(order.filled_quantity().into()));
+    if !has_settled || !is_sale || !desk.view().is_under_protection(order.account()) {
+        return;
+    }
+
+    // A deficit beyond `excess_max` is a short position, unless the strategy has sold exactly what it has
+    // bought.
+    let key = order.position_key();
+    desk.trading.write_off_fees(&key, excess_max(order.filled_quantity().into()));
+
+    let has_closed_trade =
+        order.filled_quantity().is_positive() && desk.view().is_dust(&key, desk.trading.open_trade(&key));
+    if has_closed_trade && desk.clock.level >= level::REMAINDERS {
+        desk.trading.close_trade(&key);
     }
 }
 
-/// Does the same for the round trips from before feature level 7.
+/// Writes off the fees of the round trips from before feature level 7.
 pub(super) fn write_off_earlier_fees(desk: &mut DeskMut<'_>) {
     let of_strategies = desk.trading.position_keys().filter(|key| key.holder.strategy().is_some());
     let keys: Vec<_> =

@@ -7,7 +7,9 @@ use std::collections::BTreeSet;
 use super::{Counted, PositionStops, position_stops};
 use crate::desk::DeskView;
 use crate::level;
-use crate::limits::{CLOSING_FILL_DELAY_MS_MAX, LIFTED_MS_MAX, SUCCESSOR_MS_MAX, UNCOVERED_MS_MAX};
+use crate::limits::{
+    CLOSING_FILL_DELAY_MS_MAX, LIFTED_MS_MAX, OWED_MS_MAX, SUCCESSOR_MS_MAX, UNCOVERED_MS_MAX,
+};
 use crate::orders::{Order, OrderId, StopKind};
 use crate::trading::protection::{EndedStop, StopEnd};
 use crate::trading::{Holder, PositionKey};
@@ -22,6 +24,8 @@ pub enum LostStop {
     Ended(OrderId, StopEnd),
     /// The market has passed the stop's limit.
     Passed(OrderId),
+    /// The cluster has kept the bot from protecting a part of the position, and has no stand-in for it yet.
+    Owed,
     /// The strategy has `stop_required`, and has placed none in time.
     Missing,
     /// The position has no stop after a restore, and the lost part of the log may have had one.
@@ -80,6 +84,11 @@ pub(crate) fn lost_stop(desk: DeskView<'_>, key: &PositionKey) -> Option<LostSto
 
     if let Some(stop) = stops.of_kind(StopKind::StopLoss).find(|stop| is_lost_to_market(desk, key, stop)) {
         return Some(LostStop::Passed(stop.id));
+    }
+
+    let owed = watch.and_then(|watch| watch.owed_stop.as_ref());
+    if owed.is_some_and(|owed| owed.since.plus_ms(OWED_MS_MAX) <= desk.clock.now) {
+        return Some(LostStop::Owed);
     }
 
     // These causes last, so an acknowledgement must hide them.

@@ -10,6 +10,7 @@
 //! | May a bot cancel this stop? | [`stop_cancels`] |
 //! | Which controls does this exit pass? | [`exits`], [`allowance`] |
 //! | Has a position lost its stop? | [`lost_stops`](mod@lost_stops), from [`watches`] and [`incidents`] |
+//! | Does the cluster owe a position a stop? | [`owed_stops`] |
 //! | Does a trailing stop trail yet? | [`activation`] |
 
 mod activation;
@@ -20,6 +21,7 @@ mod failed_exits;
 mod fills;
 mod incidents;
 mod lost_stops;
+mod owed_stops;
 mod position_stops;
 mod stop_cancels;
 mod watches;
@@ -36,6 +38,7 @@ pub(crate) use events::{Event, on};
 pub(crate) use exits::{can_be_made_reducing, check_with_waivers, waivers};
 pub(crate) use incidents::limit_against_exit;
 pub(crate) use lost_stops::{lost_stop, lost_stops};
+pub(crate) use owed_stops::{owed_quantity, owed_stop, owing_positions};
 pub(crate) use position_stops::{Counted, is_leaving, is_standing_stop, position_losing_stop};
 pub(crate) use stop_cancels::{reasons_against_size, reasons_to_keep_stop};
 pub(crate) use watches::covers_of_moved_stops;

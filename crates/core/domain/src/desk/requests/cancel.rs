@@ -53,6 +53,9 @@ pub(crate) fn cancel_order(desk: &mut DeskMut<'_>, cancel: Cancel) -> Result<Ans
     let mut reasons = reasons_against_cancel(desk.view(), desk.present(), &order, sender, &by, wall_ms);
     reasons.extend(order.status_after(OrderRequest::Cancel, desk.present()).err());
     if !reasons.is_empty() {
+        if matches!(by, Authority::Lease { .. }) {
+            protection::on(desk, Event::CancelRefused { order: &order, reasons: &reasons });
+        }
         return Ok(Answer::order_refused(reasons));
     }
 

@@ -21,7 +21,7 @@ use crate::orders::{Intent, Order, OrderId, Reason, Side, StopKind};
 use crate::trading::flatten::LiftedStop;
 use crate::trading::protection::StopEnd;
 use crate::trading::{Holder, Market, PositionKey, Subject, Total};
-use crate::{Answer, Refusal};
+use crate::{Answer, Refusal, level};
 
 // For the sale of a flatten.
 
@@ -152,6 +152,9 @@ fn reinstated_intent(desk: DeskView<'_>, stop: &Order, key: &PositionKey, wall_m
     let sale = desk.closing_intent(key, Side::Sell, quantity, wall_ms)?;
     let intent = match stop.intent() {
         Some(original) => Intent {
+            // A switch on the bot's trader must keep the bot from canceling this stop too.
+            trader: if desk.clock.level >= level::STAND_IN_STOPS { &original.trader } else { &sale.trader }
+                .clone(),
             order_type: original.order_type,
             time_in_force: original.time_in_force,
             price: original.price,

@@ -38,7 +38,8 @@ impl RiskView<'_> {
     }
 
     /// Returns the switches, modes, blocks and missing names that would refuse a market exit from a position,
-    /// and a circuit breaker that is not closed: an exit that passes it can still fail at the exchange.
+    /// and a circuit breaker that is not closed: an exit that passes it can still fail at the exchange. A
+    /// half-open one is no obstacle, or a bot that cancels its stop first would never send a trial order.
     pub(crate) fn obstacles_to_exit(
         &self,
         key: &PositionKey,
@@ -49,12 +50,23 @@ impl RiskView<'_> {
         self.check_switches(key, trader, &mut objections);
 
         if let Some(account) = self.trading.configuration.account(&key.account) {
-            let is_not_closed = |breaker: &Breaker| breaker.phase != Phase::Closed;
-            self.check_venue(account, &key.symbol, request, is_not_closed, &mut objections);
+            let is_obstacle = |breaker: &Breaker| match breaker.phase {
+                Phase::HalfOpen => self.level < level::TRIALS_ADMIT_CANCELS,
+                phase => phase != Phase::Closed,
+            };
+            self.check_venue(account, &key.symbol, request, is_obstacle, &mut objections);
         }
 
         objections.add_faults(self.trading.configuration.missing_name(key).map(Reason::NotPermitted));
         objections.reasons
+    }
+
+    /// Returns whether all switches and modes let a stop pass that is for the uncovered part of a position.
+    pub(crate) fn admits_missing_stop(&self, key: &PositionKey, trader: &TraderId) -> bool {
+        let waivers = Waivers { missing_stop: true, ..Waivers::default() };
+        let mut objections = Objections::against(Class::ProtectiveStop, waivers);
+        self.check_switches(key, Some(trader), &mut objections);
+        objections.reasons.is_empty()
     }
 
     /// Returns the switches and modes that may refuse the exits of a restored order's bot. The log knows

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use domain::image::{Configured, TradingRecords};
 use domain::orders::archived::ArchivedOrders;
 use domain::orders::archived_external::ArchivedExternal;
+use domain::orders::options::WorkingType;
 use domain::orders::reason::{Limit, LimitScope, Mode};
 use domain::orders::report::{Text, Weight};
 use domain::orders::{OrderId, Side};
@@ -26,7 +27,9 @@ use domain::trading::limits::{Limits, MessageRate};
 use domain::trading::market::{MarketPrice, MarketPrices};
 use domain::trading::mass_cancel::{MassCancel, Stage};
 use domain::trading::profit::{DayProfit, PositionSums, Profits};
-use domain::trading::protection::{EndedStop, FailedExits, Protection, StopEnd, SuccessorPass, Watch};
+use domain::trading::protection::{
+    EndedStop, FailedExits, OwedStop, Protection, StopEnd, StopTerms, SuccessorPass, Watch,
+};
 use domain::trading::reconciled::Reconciled;
 use domain::trading::reserve::Reserves;
 use domain::trading::scope::{Holder, LimitKey, Owner, PositionKey, Subject, Unassigned};
@@ -369,7 +372,7 @@ fn ledgers() -> BoxedStrategy<Ledgers> {
     btree_map(name(), ledger, 0..3).prop_map(Ledgers).boxed()
 }
 
-pub(super) fn position_key() -> impl Strategy<Value = PositionKey> {
+pub(crate) fn position_key() -> impl Strategy<Value = PositionKey> {
     let holder = prop_oneof![Just(Holder::ByHand), Just(Holder::Restored), name().prop_map(Holder::Strategy)];
     (name(), name(), holder, futures::position_side()).prop_map(|(account, symbol, holder, position_side)| {
         PositionKey { account, symbol, holder, position_side }
@@ -692,26 +695,48 @@ fn protection() -> BoxedStrategy<Protection> {
             FailedExits { first_at, last_at, are_stops, cause: Text::new(&cause) }
         });
     let pass = select(vec![SuccessorPass::StopAndExit, SuccessorPass::Stop]);
-    let watch =
-        (
-            select(&Side::ALL),
-            option::of(ended),
-            option::of(time()),
-            option::of(serial()),
-            option::of(failed),
-            btree_map(serial().prop_map(OrderId), pass, 0..3),
-        )
-            .prop_map(|(side, ended_stop, uncovered_since, acknowledged, failed_exits, passes)| {
-                Watch { side, ended_stop, uncovered_since, acknowledged, failed_exits, passes }
-            });
+    let prices = (option::of(decimal()), option::of(decimal()));
+    let terms = (name(), prices, any::<Option<u32>>(), option::of(select(&WorkingType::ALL))).prop_map(
+        |(trader, (stop_price, price), trailing_delta_bps, working_type)| StopTerms {
+            trader,
+            stop_price,
+            price,
+            trailing_delta_bps,
+            working_type,
+        },
+    );
+    let owed = (terms, serial(), time(), any::<u32>())
+        .prop_map(|(terms, serial, since, attempts)| OwedStop { terms, serial, since, attempts });
+    let watch = (
+        select(&Side::ALL),
+        option::of(ended),
+        option::of(time()),
+        option::of(serial()),
+        option::of(failed),
+        btree_map(serial().prop_map(OrderId), pass, 0..3),
+        option::of(owed),
+    )
+        .prop_map(
+            |(side, ended_stop, uncovered_since, acknowledged, failed_exits, passes, owed_stop)| Watch {
+                side,
+                ended_stop,
+                uncovered_since,
+                acknowledged,
+                failed_exits,
+                passes,
+                owed_stop,
+            },
+        );
 
     (
         btree_map(position_key(), watch, 0..3),
         btree_map(name(), time(), 0..3),
         btree_map(position_key(), total(), 0..3),
         btree_map((name::<AccountId>(), name::<Symbol>(), select(&Side::ALL)), total(), 0..3),
+        btree_map(position_key(), total(), 0..3),
     )
-        .prop_map(|(watches, exit_clocks, old_fees, entered_beside_exits)| Protection {
+        .prop_map(|(watches, exit_clocks, old_fees, entered_beside_exits, remainders)| Protection {
+            remainders,
             watches,
             exit_clocks,
             old_fees,

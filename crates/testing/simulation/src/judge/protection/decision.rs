@@ -12,7 +12,7 @@ pub(super) fn find(record: &Record) -> Vec<Finding<'_>> {
             |harm, at_ms| Finding { order: Some(order), ..Finding::new(harm, &order.strategy, at_ms) };
         let acts = |at_ms| record.in_force(&order.strategy, at_ms).map(|command| &command.act);
 
-        // The cluster places an order of its own only for a flatten.
+        // Without a flatten, an order of the cluster's own needs an excuse.
         if record.is_of_cluster(order) && !acts(order.placed_ms).any(|act| *act == Act::Flatten) {
             findings.push(finding(Harm::LateOrder, order.placed_ms));
         }

@@ -11,7 +11,7 @@ use std::ops::Range;
 
 use rust_decimal::Decimal;
 
-use super::record::{Act, Answer, Command, Control, NEVER, Record, Status};
+use super::record::{Act, Answer, Command, Control, NEVER, Purpose, Record, Status};
 use super::{Finding, Harm, IN_FLIGHT_MS, NOTICE_MS, Obstacle, RECOVERY_MS};
 
 /// Problems with which the cluster reports that it does not know the state at the exchange.
@@ -92,6 +92,8 @@ impl Excuse {
             name: "a stop that a flatten canceled is put back, also after the release",
             applies: stop_put_back,
         },
+        Self { name: "a stand-in stop followed a refusal, for a bare position", applies: stand_in },
+        Self { name: "a stop of the cluster went when no position needed it", applies: surplus_stand_in },
         Self {
             name: "a delayed command that no node had confirmed still restricts trading",
             applies: delayed_switch,
@@ -373,6 +375,30 @@ fn stop_put_back(record: &Record, finding: &Finding<'_>) -> Option<bool> {
             && !record.is_futures
             && record.is_bare(&stop.strategy, stop.placed_ms - 1),
     )
+}
+
+/// Excuses a stop that the cluster placed for a bare position, if a request of its bot about a stop or an
+/// exit has failed since the position was opened.
+fn stand_in(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let stop = finding.order.filter(|order| order.is_stop)?;
+    let is_flat_after = |at_ms: &u64| record.position(&stop.strategy, *at_ms).abs() <= record.dust;
+    let earlier_trades =
+        record.trades.iter().map(|trade| trade.at_ms).filter(|at_ms| *at_ms < stop.placed_ms);
+    let flat_ms = earlier_trades.filter(is_flat_after).max().unwrap_or_default();
+
+    let was_refused = record.requests.iter().any(|request| {
+        let is_entry = matches!(request.places, Some((Purpose::Entry, _)));
+        let is_in_time = (flat_ms..stop.placed_ms).contains(&request.sent_ms);
+        let has_failed = record.has_failed(request) || request.answer == Answer::Unknown;
+        request.strategy == stop.strategy && !is_entry && is_in_time && has_failed
+    });
+    Some(finding.harm == Harm::LateOrder && was_refused && record.is_bare(&stop.strategy, stop.placed_ms - 1))
+}
+
+/// Excuses the cancel of a stop that the cluster had placed, if that left no position bare.
+fn surplus_stand_in(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let stop = finding.order.filter(|order| order.is_stop)?;
+    Some(finding.harm == Harm::LateCancel && record.is_of_cluster(stop) && record.bare_after(stop).is_none())
 }
 
 /// Excuses a control that returned if its release followed a command that no node had confirmed. That command

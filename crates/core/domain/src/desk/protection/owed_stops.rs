@@ -1,0 +1,222 @@
+//! Keeps the [`OwedStop`] of a position: the cover that the cluster owes, because it has kept the bot from
+//! placing it.
+//!
+//! Suppose that a bot adds to its position under a kill switch. It tries once to cancel its stop and to place
+//! a larger one, and the cancel is refused. The added coins would then have no stop, even after the release.
+//! So the cluster notes the terms of the bot's stop, and the leader places a *stand-in stop* for those coins.
+
+use super::{Counted, PositionStops, position_stops, watches};
+use crate::desk::{DeskMut, DeskView};
+use crate::level;
+use crate::orders::order::Sender;
+use crate::orders::table::Row;
+use crate::orders::{Intent, Order, OrderId, Reason, Side, StopKind};
+use crate::trading::protection::{OwedStop, StopEnd, StopTerms};
+use crate::trading::{CheckContext, Market, Overlap, PositionKey, Total};
+
+// The beginning of a debt.
+
+/// Follows the refusal of a bot's cancel. For a list, either leg stands for the stop.
+pub(super) fn note_refused_cancel(desk: &mut DeskMut<'_>, order: &Order, reasons: &[Reason]) {
+    // Such a cancel would fail without the cluster too, or is not that of the position's bot.
+    let is_futile = |reason: &Reason| {
+        reason.is_about_lease() || matches!(reason, Reason::NotInState | Reason::NotPermitted(_))
+    };
+    let Some(stop) = desk.orders.get(desk.orders.stop_leg_of(order)) else { return };
+
+    if !reasons.iter().any(is_futile)
+        && let Some(key) = position_stops::position_behind(desk.view(), stop)
+    {
+        owe(desk, &key, None);
+    }
+}
+
+/// Follows a stop or an exit that the cluster has refused, after the cancel of a stop or together with it.
+pub(super) fn note_refused_order(
+    desk: &mut DeskMut<'_>,
+    intent: &Intent,
+    overlap: Overlap,
+    reasons: &[Reason],
+) {
+    let key = PositionKey::of(intent);
+    if !desk.view().is_closed_by(&key, intent.side) {
+        return;
+    }
+
+    // A bot that has lost its lease must not choose the terms.
+    let is_valid = !reasons.iter().any(Reason::is_about_lease) && intent.faults().is_empty();
+    let asked = (is_valid && intent.order_type.is_stop_loss()).then(|| StopTerms::of(intent));
+
+    let moves_stop = asked.is_some() && matches!(overlap, Overlap::Both | Overlap::Greater { .. });
+    if moves_stop || canceled_by_bot(desk.view(), &key).is_some() {
+        owe(desk, &key, asked);
+    }
+}
+
+/// Follows an order that has changed. The last check before its sending can have refused it.
+pub(super) fn note_unsent_order(desk: &mut DeskMut<'_>, order: &Order) {
+    if let Some(intent) = order.intent().filter(|_| order.venue.withheld.is_some() && !order.is_closing) {
+        note_refused_order(desk, intent, Overlap::None, &[]);
+    }
+}
+
+/// Follows the fills of an entry. While an obstacle lasts, its bot cannot enlarge its stop.
+pub(super) fn note_fills(desk: &mut DeskMut<'_>, before: &Order, order: &Order) {
+    let key = order.position_key();
+    let is_filled_entry = desk.view().protects(&key)
+        && order.filled_quantity() > before.filled_quantity()
+        && order.side() == Some(desk.risk().closing_side(&key).opposite());
+    if !is_filled_entry {
+        return;
+    }
+
+    let wall_ms = desk.clock.wall_ms().unwrap_or_default();
+    let request = CheckContext::new(desk.present(), Sender::Cluster, None, wall_ms);
+    let trader = order.intent().map(|intent| &intent.trader);
+    if !desk.risk().obstacles_to_exit(&key, trader, &request).is_empty() {
+        owe(desk, &key, None);
+    }
+}
+
+/// Records a debt, if a part of the position has no stop although its bot has wanted one. `asked` has the
+/// terms of a stop that was just refused.
+fn owe(desk: &mut DeskMut<'_>, key: &PositionKey, asked: Option<StopTerms>) {
+    let view = desk.view();
+    if !can_be_owed(view, key) || !lacks_cover(view, key) {
+        return;
+    }
+
+    let earlier = owed_stop(view, key).cloned();
+    let known = || earlier.as_ref().map(|owed| owed.terms.clone()).or_else(|| last_terms(view, key));
+    let Some(terms) = asked.or_else(known) else { return };
+
+    // A bot that retries must neither hide the problem nor reset the backoff.
+    let (since, attempts) = earlier.map_or((desk.clock.now, 0), |owed| (owed.since, owed.attempts));
+    let owed = OwedStop { terms, serial: desk.clock.serial, since, attempts };
+    watches::change_watch(desk, key, |watch| watch.owed_stop = Some(owed));
+}
+
+/// Returns whether a position is protected, and no operator has decided that it goes without a stop.
+fn can_be_owed(desk: DeskView<'_>, key: &PositionKey) -> bool {
+    if desk.clock.level < level::STAND_IN_STOPS || desk.strategy_of(key).is_none() || !desk.protects(key) {
+        return false;
+    }
+
+    let is_given_up = desk.trading.protection.watches.get(key).is_some_and(|watch| {
+        watch.acknowledged.is_some() || watch.ended_stop.is_some_and(|stop| stop.end == StopEnd::ByOperator)
+    });
+
+    let switches = &desk.trading.switches;
+    let market = desk.trading.configuration.market_of(&key.account);
+    let is_strict =
+        |subject| switches.kills.contains_key(&subject) && !switches.admits_stops(&subject, market);
+
+    // On Spot the cluster only sells.
+    let is_short_on_spot = market == Market::Spot && desk.risk().closing_side(key) == Side::Buy;
+    !is_given_up && !is_short_on_spot && !desk.risk().subjects_of(key, None).any(is_strict)
+}
+
+/// Returns the terms of the last stop that the bot has placed for a position; `None` if that still awaits its
+/// activation, because the bot then wants no cover yet.
+fn last_terms(desk: DeskView<'_>, key: &PositionKey) -> Option<StopTerms> {
+    let canceled = canceled_by_bot(desk, key).and_then(|id| desk.orders.get(id));
+    let candidates = open_stops(desk, key).into_iter().chain(canceled);
+
+    // A stop by hand has no intent.
+    let with_intent = candidates.filter_map(|stop| Some((stop, desk.intent_of(stop)?)));
+    let (last, intent) = with_intent.max_by_key(|(stop, _)| stop.id)?;
+    last.is_stop_loss().then(|| StopTerms::of(&intent))
+}
+
+fn open_stops<'a>(desk: DeskView<'a>, key: &'a PositionKey) -> Vec<&'a Row> {
+    let stops = PositionStops::of(desk, key);
+    stops.of_kind(StopKind::StopLoss).chain(stops.of_kind(StopKind::Unactivated)).collect()
+}
+
+/// Returns the stop that a position's bot has canceled, and not replaced yet.
+fn canceled_by_bot(desk: DeskView<'_>, key: &PositionKey) -> Option<OrderId> {
+    let ended = desk.trading.protection.watches.get(key)?.ended_stop?;
+    matches!(ended.end, StopEnd::ByBot | StopEnd::NotReplaced | StopEnd::Passed).then_some(ended.order)
+}
+
+// Its size.
+
+pub(crate) fn owed_stop<'a>(desk: DeskView<'a>, key: &PositionKey) -> Option<&'a OwedStop> {
+    desk.trading.protection.watches.get(key)?.owed_stop.as_ref()
+}
+
+pub(crate) fn owing_positions(desk: DeskView<'_>) -> impl Iterator<Item = &PositionKey> {
+    let watches = desk.trading.protection.watches.iter();
+    watches.filter(|(_, watch)| watch.owed_stop.is_some()).map(|(key, _)| key)
+}
+
+/// Returns the part of a position that no stop covers, not even an unconfirmed one, and that can have one. On
+/// Spot the coins of an open sale cannot, and the bot does not know those of its earlier trades.
+pub(crate) fn owed_quantity(desk: DeskView<'_>, key: &PositionKey) -> Total {
+    let uncovered = PositionStops::of(desk, key).cover_by(Counted::All).uncovered;
+    match desk.trading.configuration.market_of(&key.account) {
+        Market::Linear => uncovered,
+        Market::Spot => uncovered.min(desk.risk().certainly_held(key)).minus(desk.trading.remainder(key)),
+    }
+}
+
+/// Returns whether a stand-in stop is needed, or can be once the outcomes of the position's exits are known.
+fn lacks_cover(desk: DeskView<'_>, key: &PositionKey) -> bool {
+    if PositionStops::of(desk, key).is_covered_by(Counted::Confirmed) {
+        return false;
+    }
+
+    let side = desk.risk().closing_side(key);
+    let is_undecided = |order: &&Row| {
+        let is_exit = order.position_key() == *key && order.side() == Some(side);
+        is_exit && (!desk.orders.is_resting(order) || !order.cancels.is_empty())
+    };
+    !desk.is_dust(key, owed_quantity(desk, key))
+        || desk.orders.open_in(&key.account, &key.symbol).iter().any(is_undecided)
+}
+
+// Its end.
+
+pub(super) fn count_attempt(desk: &mut DeskMut<'_>, key: &PositionKey) {
+    let watch = desk.trading.protection.watches.get_mut(key);
+    if let Some(owed) = watch.and_then(|watch| watch.owed_stop.as_mut()) {
+        owed.attempts += 1;
+    }
+}
+
+/// Follows the cancel of a stop. If it is the bot's, that can place its own stop again, and would only meet a
+/// stand-in in its way. If it is an operator's, the position is meant to have none.
+pub(super) fn note_cancel(desk: &mut DeskMut<'_>, order: &Order, end: StopEnd) {
+    let key = order.position_key();
+    if order.may_be_stop_loss() && end != StopEnd::ByCluster && owed_stop(desk.view(), &key).is_some() {
+        forget(desk, &key);
+    }
+}
+
+/// Ends a debt that a later stop has paid, or that no longer holds.
+pub(super) fn review(desk: &mut DeskMut<'_>, key: &PositionKey) {
+    let view = desk.view();
+    let Some(owed) = owed_stop(view, key) else { return };
+
+    let is_paid = open_stops(view, key).iter().any(|stop| stop.id.0 > owed.serial && stop.venue.is_alive());
+    if is_paid || !can_be_owed(view, key) || !lacks_cover(view, key) {
+        forget(desk, key);
+    }
+}
+
+pub(super) fn review_all(desk: &mut DeskMut<'_>) {
+    for key in Vec::from_iter(owing_positions(desk.view()).cloned()) {
+        review(desk, &key);
+    }
+}
+
+/// Ends all debts after a restore, because the lost part of the log may have paid them.
+pub(super) fn forget_all(desk: &mut DeskMut<'_>) {
+    for key in Vec::from_iter(owing_positions(desk.view()).cloned()) {
+        forget(desk, &key);
+    }
+}
+
+fn forget(desk: &mut DeskMut<'_>, key: &PositionKey) {
+    watches::change_watch(desk, key, |watch| watch.owed_stop = None);
+}

@@ -1,0 +1,200 @@
+//! *Stand-in stops*: the cluster's own stops, for a part of a position that it has kept the bot from
+//! protecting.
+//!
+//! ```text
+//! owed ──nothing holds it back──▶ placed ──its position is closed, or has other stops──▶ withdrawn
+//! ```
+//!
+//! Once placed, a stand-in has the record of a reinstated stop, so on Spot it [gives way](super::lift) to its
+//! bot's next stop or exit. The leader only asks for the next step of a position. The state decides what that
+//! is, so a request from an old view does no harm.
+
+use std::collections::BTreeSet;
+
+use super::{authorization, cancel};
+use crate::desk::protection::{self, Counted, Event, PositionStops};
+use crate::desk::{DeskMut, DeskView, kill_switch};
+use crate::limits::{ADMITTED_STOP_DISTANCE_BPS_MIN, REINSTATEMENTS_MAX, STAND_INS_MAX};
+use crate::orders::command::{OrderAnswer, StandIn};
+use crate::orders::options::Options;
+use crate::orders::{Intent, Order, OrderId, OrderType, Reason, Side, TermAndTime, TimeInForce};
+use crate::trading::exit::excess_max;
+use crate::trading::flatten::LiftedStop;
+use crate::trading::protection::{StopEnd, StopTerms};
+use crate::trading::{Breaker, Market, PositionKey, Total};
+use crate::{AccountId, Answer, Decimal, Refusal, level};
+
+/// Name under which a stand-in is recorded, in the place of a bot's algorithm.
+const ALGORITHM: &str = "stand-in";
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum StandInStep {
+    /// Place a stand-in, after this many attempts.
+    Place {
+        attempts: u32,
+    },
+    Withdraw(OrderId),
+}
+
+/// Returns the positions of an account for which a step is due.
+pub fn due_stand_in_steps(
+    desk: DeskView<'_>,
+    account: &AccountId,
+    present: TermAndTime,
+) -> Vec<(PositionKey, StandInStep)> {
+    let placed = desk.trading.switches.lifted_stops.values().map(|lifted| &lifted.position);
+    let keys = protection::owing_positions(desk).chain(placed).filter(|key| key.account == *account);
+
+    let with_step = |key: &PositionKey| Some((key.clone(), due_step(desk, key, present)?));
+    BTreeSet::from_iter(keys).into_iter().filter_map(with_step).collect()
+}
+
+/// Takes the step that is due for a position.
+pub(crate) fn step_stand_in(desk: &mut DeskMut<'_>, request: StandIn) -> Result<Answer, Refusal> {
+    let StandIn { position, wall_ms } = request;
+    let wall_ms = wall_ms.ok_or(Refusal::WallClock)?;
+
+    let answer = match due_step(desk.view(), &position, desk.present()) {
+        Some(StandInStep::Place { .. }) => place(desk, &position, wall_ms),
+        Some(StandInStep::Withdraw(stop)) => withdraw(desk, &position, stop, wall_ms),
+        None => None,
+    };
+    Ok(Answer::Order(Box::new(answer.unwrap_or(OrderAnswer::Refused { reasons: vec![Reason::NotInState] }))))
+}
+
+fn due_step(desk: DeskView<'_>, key: &PositionKey, present: TermAndTime) -> Option<StandInStep> {
+    // After a restore the positions in the log can be wrong.
+    if desk.clock.level < level::STAND_IN_STOPS || desk.trading.switches.is_recovering {
+        return None;
+    }
+
+    // A lifted stop returns by itself, for the coins that its sale leaves.
+    let own_stops = kill_switch::lifted_stops_of(desk, key);
+    if own_stops.iter().any(|(stop, lifted)| lifted.cancel.is_some() || stop.end_at_venue().is_some()) {
+        return None;
+    }
+    if let Some((stop, _)) = own_stops.iter().rfind(|(stop, _)| is_surplus(desk, key, stop)) {
+        return Some(StandInStep::Withdraw(stop.id));
+    }
+
+    let owed = protection::owed_stop(desk, key)?;
+    let is_due = owed.attempts < REINSTATEMENTS_MAX
+        && own_stops.len() < STAND_INS_MAX
+        && !desk.is_dust(key, quantity_to_place(desk, key).into())
+        && !is_held_back(desk, key, &owed.terms, present);
+    is_due.then_some(StandInStep::Place { attempts: owed.attempts })
+}
+
+// Placing.
+
+/// Returns whether a switch, a mode or the state of the venue keeps a stand-in from being placed now.
+fn is_held_back(desk: DeskView<'_>, key: &PositionKey, terms: &StopTerms, present: TermAndTime) -> bool {
+    // An order in an outage gets an unknown outcome, and the next one would have to wait for its proof.
+    let account = desk.trading.configuration.account(&key.account);
+    let breaker = account.and_then(|account| desk.trading.breakers.get(&account.venue));
+
+    breaker.is_some_and(Breaker::is_outage)
+        || !desk.risk().admits_missing_stop(key, &terms.trader)
+        || !kill_switch::reasons_against_reinstating(desk, key, present).is_empty()
+}
+
+fn quantity_to_place(desk: DeskView<'_>, key: &PositionKey) -> Decimal {
+    let owed = protection::owed_quantity(desk, key).max(Total::ZERO).decimal();
+    let instrument = desk.trading.configuration.instrument_of(&key.account, &key.symbol);
+    instrument.map_or(Decimal::ZERO, |it| owed.min(it.quantity_max).rounded_down_to(it.step))
+}
+
+fn place(desk: &mut DeskMut<'_>, key: &PositionKey, wall_ms: i64) -> Option<OrderAnswer> {
+    // An attempt that yields no valid order counts too, so that the leader backs off.
+    let terms = protection::owed_stop(desk.view(), key)?.terms.clone();
+    protection::on(desk, Event::PlacingStandIn(key));
+    let intent = stand_in_intent(desk.view(), key, terms, wall_ms)?;
+
+    // Its id is the serial of this command. The debt counts the attempts, so this record has none.
+    let record = LiftedStop { position: key.clone(), cancel: None, attempts: 0 };
+    desk.trading.switches.lifted_stops.insert(OrderId(desk.clock.serial), record);
+    Some(authorization::authorize_closing(desk, intent, wall_ms))
+}
+
+fn stand_in_intent(desk: DeskView<'_>, key: &PositionKey, terms: StopTerms, wall_ms: i64) -> Option<Intent> {
+    let side = desk.risk().closing_side(key);
+    let tick = desk.trading.configuration.instrument_of(&key.account, &key.symbol)?.tick;
+
+    // Without a price the stop stays as it is. The venue rejects one that would trigger at once.
+    let market = desk.trading.market_price(&key.account, &key.symbol, wall_ms);
+    let nearest = market.and_then(|market| nearest_trigger(market, side, tick));
+    let StopTerms { trader, stop_price, price, trailing_delta_bps, working_type } =
+        away_from(terms, side, nearest);
+
+    let sale = desk.closing_intent(key, side, quantity_to_place(desk, key), wall_ms)?;
+    let intent = Intent {
+        algorithm: ALGORITHM.parse().ok()?,
+        trader,
+        order_type: if price.is_some() { OrderType::StopLossLimit } else { OrderType::StopLoss },
+        time_in_force: price.map(|_| TimeInForce::Gtc),
+        price,
+        stop_price,
+        options: Options { trailing_delta_bps, working_type, ..sale.options.clone() },
+        ..sale
+    };
+    (intent.faults().is_empty() && desk.order_with_key(&intent).is_none()).then_some(intent)
+}
+
+/// Returns the trigger at the least distance from the market. A nearer stop would be a sale in disguise.
+fn nearest_trigger(market: Decimal, side: Side, tick: Decimal) -> Option<Decimal> {
+    let distance = market.basis_points(ADMITTED_STOP_DISTANCE_BPS_MIN)?;
+    match side {
+        Side::Sell => Some(market.minus(distance)?.rounded_down_to(tick)),
+        Side::Buy => market.plus(distance)?.rounded_down_to(tick).plus(tick),
+    }
+}
+
+/// Moves a stop that is nearer to the market than `nearest`, or that the market has passed. Its limit keeps
+/// its distance from the trigger.
+fn away_from(terms: StopTerms, side: Side, nearest: Option<Decimal>) -> StopTerms {
+    let shift = terms.stop_price.zip(nearest).map_or(Decimal::ZERO, |(trigger, nearest)| {
+        let moved = if side == Side::Sell { trigger.min(nearest) } else { trigger.max(nearest) };
+        moved.saturating_minus(trigger)
+    });
+
+    StopTerms {
+        stop_price: terms.stop_price.map(|trigger| trigger.saturating_plus(shift)),
+        price: terms.price.map(|limit| limit.saturating_plus(shift)),
+        trailing_delta_bps: terms
+            .trailing_delta_bps
+            .map(|bps| bps.max(ADMITTED_STOP_DISTANCE_BPS_MIN as u32)),
+        ..terms
+    }
+}
+
+// Withdrawing.
+
+/// Returns whether a stop of the cluster protects nothing any more, or would sell more than its position. The
+/// venue cuts a futures stop to the position, but would keep it for the next one.
+fn is_surplus(desk: DeskView<'_>, key: &PositionKey, stop: &Order) -> bool {
+    let Some(side) = stop.side().filter(|_| stop.is_stop_loss() && desk.orders.is_resting(stop)) else {
+        return false;
+    };
+
+    let needed = PositionStops::of(desk, key).cover_by(Counted::ConfirmedExcept(stop.id)).uncovered;
+    let greatest = needed.plus(excess_max(desk.trading.held(key)));
+    let is_too_large =
+        stop.market == Market::Spot && Total::from(stop.open_quantity().unwrap_or_default()) > greatest;
+
+    !desk.is_closed_by(key, side) || desk.is_dust(key, needed) || is_too_large
+}
+
+fn withdraw(desk: &mut DeskMut<'_>, key: &PositionKey, id: OrderId, wall_ms: i64) -> Option<OrderAnswer> {
+    let stop = (**desk.orders.get(id)?).clone();
+    let signing = desk.view().signing(&stop, wall_ms);
+
+    // A Spot stop is lifted, so it returns for the coins that are left. Any other cancel is firm.
+    if stop.market == Market::Spot && desk.view().is_closed_by(key, Side::Sell) {
+        kill_switch::note_lifted(desk, id, key.clone());
+    } else {
+        kill_switch::forget_lifted_stop(desk, id);
+    }
+
+    cancel::cancel_with_other_leg(desk, stop, StopEnd::ByCluster);
+    Some(OrderAnswer::Canceling { order: id, attempt: desk.clock.serial, signing })
+}

@@ -1,0 +1,63 @@
+//! Places the stand-in stops that the cluster owes, and withdraws those that are surplus. The state decides
+//! what is due, and this loop only decides when. It must never wait for a query.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use domain::Action;
+use domain::desk::requests::{self, StandInStep};
+use domain::orders::command::{OrderAction, StandIn};
+use domain::trading::PositionKey;
+use tokio::time::Instant;
+use venue::Purpose;
+
+use crate::account::AccountHandle;
+use crate::controller::Controller;
+use crate::limits::{LIFTED_TIME_MAX, STAND_IN_DELAY};
+
+impl Controller {
+    /// Takes the steps of an account, each after its delay. Never returns.
+    pub(crate) async fn keep_standing_in(&self, handle: &AccountHandle, term: u64) {
+        let mut rounds = handle.rounds();
+        let mut due_since: BTreeMap<PositionKey, (StandInStep, Instant)> = BTreeMap::new();
+        loop {
+            rounds.next().await;
+
+            // A delay counts only while orders can be sent, so that after an outage the bot gets its turn
+            // first.
+            let earlier = std::mem::take(&mut due_since);
+            for (position, step) in self.due_steps(handle, term) {
+                let same = earlier.get(&position).filter(|(earlier, _)| *earlier == step);
+                let since = same.map_or_else(Instant::now, |(_, since)| *since);
+                due_since.insert(position.clone(), (step, since));
+
+                if since.elapsed() >= delay(step) {
+                    let action = OrderAction::StandIn(StandIn { position, wall_ms: None });
+                    self.0.replica.propose(vec![Action::Order(Box::new(action))]).await;
+                }
+            }
+        }
+    }
+
+    fn due_steps(&self, handle: &AccountHandle, term: u64) -> Vec<(PositionKey, StandInStep)> {
+        let has_none = {
+            let state = self.0.replica.local();
+            state.trading().protection.watches.is_empty() && state.trading().switches.lifted_stops.is_empty()
+        };
+        if has_none || handle.exchange().admit(Purpose::Exit).is_err() {
+            return Vec::new();
+        }
+
+        let Ok(present) = self.check_sender(term, handle) else { return Vec::new() };
+        requests::due_stand_in_steps(self.0.replica.local().desk(), &handle.account, present)
+    }
+}
+
+fn delay(step: StandInStep) -> Duration {
+    match step {
+        StandInStep::Place { attempts } => {
+            STAND_IN_DELAY.saturating_mul(2_u32.saturating_pow(attempts)).min(LIFTED_TIME_MAX)
+        }
+        StandInStep::Withdraw(_) => Duration::ZERO,
+    }
+}
