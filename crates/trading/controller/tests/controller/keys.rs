@@ -137,13 +137,17 @@ async fn idle_checks_use_little_weight() {
 #[tokio::test(start_paused = true)]
 async fn key_check_waits_for_request_weight() {
     let mut harness = Harness::open().await;
-    // Each weighs 80, which makes 4,000 of the 6,000 in a minute. At that the leader does not compare either,
-    // so any query of the account would be the follower's.
+    // Each weighs 80, which makes 4,000 of the 6,000 in a minute.
     for _ in 0..50 {
         harness.request_from_same_address("/api/v3/ticker/24hr").await;
     }
-    let before = harness.queries("account").await;
+
+    // The leader's comparison reads the open orders too, so any further query of the account is a follower's.
+    let of_followers = async |harness: &Harness| {
+        harness.queries("account").await.abs_diff(harness.queries("openOrders").await)
+    };
+    let before = of_followers(&harness).await;
     follower_with(&mut harness, ACCOUNTS[0]).await;
     sleep(CHECKED).await;
-    assert_eq!(harness.queries("account").await, before);
+    assert_eq!(of_followers(&harness).await, before);
 }
