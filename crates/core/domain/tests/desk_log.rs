@@ -248,6 +248,7 @@ scripts! { Script, "tests/desk_log",
     spot_has_no_expiry
     stand_in_covers_added_coins
     stand_in_follows_refused_stop
+    stand_in_hides_no_failed_exit
     stand_in_leaves_remainder
     stand_in_leaves_with_position
     stand_in_obeys_operator

@@ -75,9 +75,13 @@ fn note_ended_stop(desk: &mut DeskMut<'_>, stop: &Order, end: StopEnd) {
     let uncovered = cover.uncovered.minus(lost);
     let ended = EndedStop { order: stop.id, end, covered, uncovered };
     let is_news = end == StopEnd::ByBot && has_outlasted_acknowledgement(desk.view(), &key, stop);
+    let gives_way = end == StopEnd::ByBot && stop.is_closing && desk.clock.level >= level::STAND_IN_STOPS;
     change_watch(desk, &key, |watch| match watch.ended_stop.filter(|stop| stop.end != StopEnd::Moved) {
         // The first loss stays the cause, and the cover from before it the goal.
         Some(earlier) if earlier.end != StopEnd::ByBot => {}
+        // A stand-in goes for the order that follows the bot's own cancel. If that order fails, the cover
+        // of both stops is missing.
+        Some(_) if gives_way => {}
         Some(earlier) if is_news => {
             watch.ended_stop = Some(EndedStop { end: StopEnd::NotReplaced, ..earlier })
         }
