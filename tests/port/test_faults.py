@@ -120,14 +120,15 @@ class BusyExchange(Faults):
         # Without orders the breaker would stay half open for a minute.
         eventually(lambda: self.desk.command("breaker reset sim --reason test").returncode == 0 and not self.desk.run("status")["breakers"])
 
-    def test_relayed_reads_have_a_share(self):
+    def test_relayed_reads_leave_others_room(self):
         other = Port(self, self.desk, strategy="other")
-        # Each weighs 40, and the share of a minute is 1,500. The burst may reach into a second minute.
-        with ThreadPoolExecutor(80) as pool:
-            statuses = list(pool.map(lambda _: self.port.send("GET rateLimit/order").status, range(80)))
+        # Each weighs 40, and a minute has 4,200 beside the other's minimum. The burst may reach into a second minute.
+        with ThreadPoolExecutor(220) as pool:
+            statuses = list(pool.map(lambda _: self.port.send("GET rateLimit/order").status, range(220)))
         self.assertEqual(set(statuses), {200, 429})
-        self.assertLessEqual(statuses.count(200), (1500 + 375) // 40)
+        self.assertLessEqual(statuses.count(200), 2 * 4200 // 40)
         other.ok("GET account")
+        self.assertIn("bot_throttled", [problem["code"] for problem in self.desk.run("status")["problems"]])
         # A new leader has counted nothing yet.
         self.desk.run("leader transfer --yes")
 

@@ -59,7 +59,7 @@ async def attempt(run: Callable[[], object]) -> str:
 
 async def call(name: str, run: Callable[[], object]) -> None:
     # All signed reads together weigh more than a strategy's share at the start of a minute. Added margin counts for that share too.
-    while re.search("-1003|has used its share", error := await attempt(run)):
+    while re.search("-1003|request weight in this minute", error := await attempt(run)):
         await asyncio.sleep(RETRY_PAUSE_S)
     errors[name] = errors.get(name) or error
 
