@@ -140,14 +140,13 @@ fn venue_orders(futures: &Value, positions: &BTreeMap<PositionName, Decimal>) ->
         let client_order_id = text(&order["clientOrderId"]);
         let stop = stops.iter().find(|stop| has_triggered(stop, order));
         let is_stop = stop.is_some();
-        let closing_side = if order["side"] == "BUY" { "SHORT" } else { "LONG" };
         VenueOrder {
             symbol: text(&order["symbol"]),
             venue_order_id: Some(text(&order["orderId"])),
             is_stop,
             // The exchange marks the ids of its own liquidation and auto-deleveraging orders with this word.
             is_forced: client_order_id.contains("autoclose"),
-            is_reducing: order["reduceOnly"] == true || order["positionSide"] == closing_side,
+            is_reducing: is_reducing(order),
             protects: stop.and_then(|stop| position_behind(stop, positions)),
             size: (order["type"] == "LIMIT" && !is_stop)
                 .then(|| (decimal(&order["origQty"]), decimal(&order["price"]))),
@@ -160,6 +159,7 @@ fn venue_orders(futures: &Value, positions: &BTreeMap<PositionName, Decimal>) ->
         client_order_id: text(&stop["clientAlgoId"]),
         symbol: text(&stop["symbol"]),
         is_stop: true,
+        is_reducing: is_reducing(stop),
         protects: position_behind(stop, positions),
         status: text(&stop["algoStatus"]),
         ..VenueOrder::default()
@@ -168,6 +168,12 @@ fn venue_orders(futures: &Value, positions: &BTreeMap<PositionName, Decimal>) ->
     // A triggered stop has the id of its order in `actualOrderId`, and is listed as that order.
     let untriggered = stops.iter().filter(|stop| stop["actualOrderId"] == "");
     rows(&futures["orders"]).map(order).chain(untriggered.map(without_order)).collect()
+}
+
+/// Returns whether the exchange keeps an order or a stop within its position.
+fn is_reducing(order: &Value) -> bool {
+    let closing_side = if order["side"] == "BUY" { "SHORT" } else { "LONG" };
+    order["reduceOnly"] == true || order["positionSide"] == closing_side
 }
 
 /// Returns the position that a stop would close, unless it is a take-profit.
