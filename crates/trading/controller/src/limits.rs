@@ -132,7 +132,8 @@ pub const SWEEP_AGE_MIN: Duration = Duration::from_secs(50);
 pub const RULES_DELAY: Duration = Duration::from_secs(2);
 pub const RULES_INTERVAL: Duration = Duration::from_secs(30);
 
-/// The interval while the exchange refuses orders or cancels: a halt may have begun or ended.
+/// The interval while the exchange refuses orders or cancels, because a halt may have begun or ended, and
+/// while a position is in a halted symbol.
 pub const RULES_INTERVAL_IN_DOUBT: Duration = Duration::from_secs(5);
 
 /// Symbols of a venue whose differing rules `tenure status` lists. It counts the others.

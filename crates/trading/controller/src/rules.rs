@@ -6,8 +6,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 
-use domain::Symbol;
 use domain::trading::venue::Venue;
+use domain::{State, Symbol};
 use tokio::time::{Instant, sleep};
 use venue::{Purpose, ReadKind, SymbolRules};
 
@@ -28,7 +28,8 @@ impl Controller {
             let configuration = self.0.replica.local().trading().configuration.clone();
 
             // Refused orders or cancels shorten the interval: a halt may have begun or ended.
-            let is_doubted = exchange.are_rules_doubted.load(Ordering::Relaxed);
+            let is_doubted = exchange.are_rules_doubted.load(Ordering::Relaxed)
+                || has_halted_position(&self.0.replica.local(), exchange);
             let interval = if is_doubted { RULES_INTERVAL_IN_DOUBT } else { RULES_INTERVAL };
             let is_fresh = last_read.is_some_and(|(read_at, revision)| {
                 read_at.elapsed() < interval && revision == configuration.revision()
@@ -54,6 +55,20 @@ impl Controller {
             read_rules(exchange, venue).await;
         }
     }
+}
+
+/// Returns whether a position is in a halted symbol. The cluster refuses its stops and exits itself, so no
+/// answer of the exchange would show the end of the halt.
+fn has_halted_position(state: &State, exchange: &SharedExchange) -> bool {
+    let rules = exchange.rules.borrow();
+    let is_halted = |symbol| rules.get(symbol).into_iter().flatten().any(|rules| rules.halted.is_some());
+
+    let trading = state.trading();
+    trading.counters.positions.keys().any(|key| {
+        is_halted(&key.symbol)
+            && trading.configuration.venue_of(&key.account).is_some_and(|venue| venue.id == exchange.venue)
+            && !state.desk().is_dust(key, trading.held(key).absolute())
+    })
 }
 
 /// Queries the rules of the venue's symbols, and publishes them to the accounts of the exchange.

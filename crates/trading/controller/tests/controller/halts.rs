@@ -99,6 +99,20 @@ async fn refused_order_reveals_a_halt() {
     }
 }
 
+/// The cluster refuses the position's exits during the halt, so no answer of the exchange shows its end.
+#[tokio::test(start_paused = true)]
+async fn halted_position_opens_promptly() {
+    let mut harness = Harness::open().await;
+    let entry = harness.place_resting().await;
+    harness.fill(entry).await;
+
+    for (status, within_s) in [("HALT", 35), ("TRADING", 8)] {
+        harness.call_simulator("POST", "/halt", json!({"symbol": "BTCUSDT", "status": status})).await;
+        let is_halted = async || harness.symbol_block("BTCUSDT").await.is_some();
+        within(within_s, status, async || is_halted().await == (status == "HALT")).await;
+    }
+}
+
 /// The exchange rejects one order after the other for its timestamp. The account must pause with that cause,
 /// and then trade again.
 #[tokio::test(start_paused = true)]
