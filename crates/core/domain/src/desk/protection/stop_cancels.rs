@@ -13,7 +13,7 @@ use crate::desk::DeskView;
 use crate::orders::reason::Scope;
 use crate::orders::{Order, Reason, Side};
 use crate::trading::limits::MessageRate;
-use crate::trading::{CheckContext, Holder, LimitKey, Market, PositionKey, Total};
+use crate::trading::{CheckContext, Holder, LimitKey, Market, Phase, PositionKey, Total};
 
 /// Returns the reasons why a bot must keep a stop for now. `lease` is that of the bot.
 pub(crate) fn reasons_to_keep_stop(
@@ -114,6 +114,14 @@ fn reasons_as_entry(
         if !long_only.is_empty() || sellable_below_stop(desk, stop).is_none() {
             return long_only;
         }
+    }
+
+    // An entry needs a trial order of a half-open breaker, and others can take the last one before it.
+    let venue = desk.trading.configuration.venue_of(&key.account);
+    let breaker = venue.and_then(|venue| desk.trading.breakers.get(&venue.id));
+    let is_on_trial = breaker.is_some_and(|breaker| breaker.phase == Phase::HalfOpen);
+    if is_on_trial && sellable_below_stop(desk, stop).is_some() {
+        return vec![Reason::BreakerOpen];
     }
 
     // Try to replace the stop by itself, and keep the reasons that an exit would have passed.
