@@ -248,10 +248,12 @@ scripts! { Script, "tests/desk_log",
     spot_has_no_expiry
     stand_in_covers_added_coins
     stand_in_follows_refused_stop
+    stand_in_gives_way_to_replacement
     stand_in_hides_no_failed_exit
     stand_in_leaves_remainder
     stand_in_leaves_with_position
     stand_in_obeys_operator
+    stand_in_outlasts_other_stop
     stand_ins_are_limited
     state_goes_with_order
     stop_for_part_of_position

@@ -287,6 +287,10 @@ impl Controller {
         // A replacement and its cancel are authorised under one serial.
         let attempt = new_id.0;
 
+        if let Err(reason) = self.make_way(term, &new).await {
+            return self.record_placement(&new, Outcome::NotSent(reason)).await;
+        }
+
         let probe = handle.wait_for_order_probe().await;
         // An exchange without cancel-replace takes two requests, and the gate runs before each. Only the
         // first run counts the order as sent.

@@ -49,7 +49,7 @@ pub struct Watch {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OwedStop {
     pub terms: StopTerms,
-    /// Serial of the last refusal or fill that has caused the debt. A confirmed stop from after it pays it.
+    /// Serial of the last refusal or fill that has caused the debt.
     pub serial: Serial,
     pub since: LogTime,
     /// Stand-in stops that the leader has tried to place for it.

@@ -127,6 +127,17 @@ impl Bot {
     }
 }
 
+/// Freqtrade sleeps for 30 s after one refused cancel, so it never asks about its other pairs.
+#[tokio::test(start_paused = true)]
+async fn fill_alone_brings_a_stand_in() {
+    for market in MARKETS {
+        let bot = Bot::start(market).await;
+        bot.set_kill_switch(true).await;
+        bot.fill(bot.entry).await;
+        bot.until_stand_in(5).await;
+    }
+}
+
 #[tokio::test(start_paused = true)]
 async fn added_coins_get_a_stand_in() {
     for market in MARKETS {

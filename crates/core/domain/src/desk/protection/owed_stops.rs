@@ -62,9 +62,12 @@ pub(super) fn note_unsent_order(desk: &mut DeskMut<'_>, order: &Order) {
 
 /// Follows the fills of an entry. While an obstacle lasts, its bot cannot enlarge its stop.
 pub(super) fn note_fills(desk: &mut DeskMut<'_>, before: &Order, order: &Order) {
+    // The position grows with the trades, and a report of the filled quantity can come before them.
+    let booked = |order: &Order| order.venue.filled().saturating_minus(order.venue.missing());
+
     let key = order.position_key();
-    let is_filled_entry = desk.view().protects(&key)
-        && order.filled_quantity() > before.filled_quantity()
+    let is_filled_entry = booked(order) > booked(before)
+        && desk.view().protects(&key)
         && order.side() == Some(desk.risk().closing_side(&key).opposite());
     if !is_filled_entry {
         return;
@@ -150,6 +153,15 @@ pub(crate) fn owing_positions(desk: DeskView<'_>) -> impl Iterator<Item = &Posit
     watches.filter(|(_, watch)| watch.owed_stop.is_some()).map(|(key, _)| key)
 }
 
+/// Returns whether the bot has canceled a stop since the debt arose, and its next order is still to come. A
+/// stand-in would only be in that order's way.
+pub(crate) fn awaits_bot(desk: DeskView<'_>, key: &PositionKey, owed: &OwedStop) -> bool {
+    let ended = desk.trading.protection.watches.get(key).and_then(|watch| watch.ended_stop);
+    let canceled =
+        ended.filter(|stop| stop.end == StopEnd::ByBot).and_then(|stop| desk.orders.get(stop.order));
+    canceled.is_some_and(|stop| stop.cancels.first() > Some(&owed.serial))
+}
+
 /// Returns the part of a position that no stop covers, not even an unconfirmed one, and that can have one. On
 /// Spot the coins of an open sale cannot, and the bot does not know those of its earlier trades.
 pub(crate) fn owed_quantity(desk: DeskView<'_>, key: &PositionKey) -> Total {
@@ -184,22 +196,19 @@ pub(super) fn count_attempt(desk: &mut DeskMut<'_>, key: &PositionKey) {
     }
 }
 
-/// Follows the cancel of a stop. If it is the bot's, that can place its own stop again, and would only meet a
-/// stand-in in its way. If it is an operator's, the position is meant to have none.
+/// Follows the cancel of a stop. If it is an operator's, the position is meant to have none.
 pub(super) fn note_cancel(desk: &mut DeskMut<'_>, order: &Order, end: StopEnd) {
     let key = order.position_key();
-    if order.may_be_stop_loss() && end != StopEnd::ByCluster && owed_stop(desk.view(), &key).is_some() {
+    if order.may_be_stop_loss() && end == StopEnd::ByOperator && owed_stop(desk.view(), &key).is_some() {
         forget(desk, &key);
     }
 }
 
-/// Ends a debt that a later stop has paid, or that no longer holds.
+/// Ends a debt that no longer holds. A later stop of the bot does not end it by itself: a bot with a stop for
+/// each lot has still lost the one that was refused.
 pub(super) fn review(desk: &mut DeskMut<'_>, key: &PositionKey) {
     let view = desk.view();
-    let Some(owed) = owed_stop(view, key) else { return };
-
-    let is_paid = open_stops(view, key).iter().any(|stop| stop.id.0 > owed.serial && stop.venue.is_alive());
-    if is_paid || !can_be_owed(view, key) || !lacks_cover(view, key) {
+    if owed_stop(view, key).is_some() && !(can_be_owed(view, key) && lacks_cover(view, key)) {
         forget(desk, key);
     }
 }

@@ -202,7 +202,7 @@ pub(super) fn submit_past_stops(
         desk.exposures.add_order(stop);
     }
 
-    if matches!(answer, OrderAnswer::Authorized { .. }) {
+    if matches!(answer, OrderAnswer::Authorized { .. } | OrderAnswer::Replacing { .. }) {
         for stop in stops {
             kill_switch::note_lifted(desk, stop.id, key.clone());
             // The bot's own order takes the stop's place, so this counts as the bot's cancel.
@@ -213,9 +213,10 @@ pub(super) fn submit_past_stops(
 }
 
 /// Returns the stops that must be lifted for a bot's new sale: the reinstated, restored and unclaimed
-/// ones, if the sale is an exit only without them. Otherwise returns none.
-pub(super) fn stops_in_the_way(desk: DeskView<'_>, intent: &Intent) -> Vec<Row> {
-    if intent.side != Side::Sell {
+/// ones, if the sale is an exit only without them. Otherwise returns none. `replaced` is the order whose
+/// coins the sale takes over anyway.
+pub(super) fn stops_in_the_way(desk: DeskView<'_>, intent: &Intent, replaced: Option<&Order>) -> Vec<Row> {
+    if intent.side != Side::Sell || (replaced.is_some() && desk.clock.level < level::STAND_IN_STOPS) {
         return Vec::new();
     }
 
@@ -227,13 +228,16 @@ pub(super) fn stops_in_the_way(desk: DeskView<'_>, intent: &Intent) -> Vec<Row> 
     stops.retain(|stop| stop.is_closing && stop.end_at_venue().is_none() && desk.is_gateway_order(stop));
     stops.extend(restored_stops_of(desk, &PositionKey::of(intent)));
     stops.extend(unclaimed_stops_of(desk, &PositionKey::of(intent)));
+    stops.retain(|stop| replaced.is_none_or(|old| old.id != stop.id));
     if stops.is_empty() {
         return stops;
     }
 
     let locked: Total = stops.iter().filter_map(|stop| stop.open_quantity()).map(Total::from).sum();
+    let taken_over = replaced.filter(|old| old.side() == Some(Side::Sell)).and_then(Order::open_quantity);
+    let needed = Total::from(intent.quantity).minus(taken_over.map_or(Total::ZERO, Total::from));
 
-    let is_exit = |freed| desk.risk().classify(intent, Total::from(intent.quantity).minus(freed)).is_exit();
+    let is_exit = |freed| desk.risk().classify(intent, needed.minus(freed)).is_exit();
     if is_exit(locked) && !is_exit(Total::ZERO) { stops } else { Vec::new() }
 }
 

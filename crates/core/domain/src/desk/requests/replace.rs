@@ -5,7 +5,7 @@
 //! the venue places the new order only if the old one has no fills. So a stop over a whole position can be
 //! moved, and is never lost to a replacement that was not sent.
 
-use super::{authorization, cancel};
+use super::{authorization, cancel, lift};
 use crate::desk::protection::{self, Event};
 use crate::desk::{DeskMut, DeskView, bots, order_store};
 use crate::orders::command::{BotState, OrderAnswer, Replace, Submit};
@@ -14,7 +14,7 @@ use crate::orders::reason::Field;
 use crate::orders::{Intent, Order, OrderRequest, Reason, Status, TermAndTime};
 use crate::trading::check::Checked;
 use crate::trading::protection::StopEnd;
-use crate::trading::{CheckContext, Overlap};
+use crate::trading::{CheckContext, Overlap, PositionKey};
 use crate::{Answer, Refusal};
 
 /// Authorises the cancel of an order together with its successor. A retry under the successor's key gets
@@ -32,7 +32,7 @@ pub(crate) fn replace_order(desk: &mut DeskMut<'_>, replace: Replace) -> Result<
         None => {}
     }
 
-    let Some(mut old) = desk.orders.get(id).map(|row| (**row).clone()) else {
+    let Some(old) = desk.orders.get(id).map(|row| (**row).clone()) else {
         return Ok(Answer::order_refused(vec![Reason::Unknown(Field::Order)]));
     };
     if desk.view().intent_of(&old).is_none() {
@@ -46,23 +46,58 @@ pub(crate) fn replace_order(desk: &mut DeskMut<'_>, replace: Replace) -> Result<
         intent.options.made_reducing = as_entry.is_err();
     }
 
+    // A stop that grows can need the coins of a stand-in. Whatever keeps a stop from its bot's cancel also
+    // keeps that one.
+    let key = PositionKey::of(&intent);
+    let stops = lift::stops_in_the_way(desk.view(), &intent, Some(&old));
+    if !stops.is_empty() {
+        let lease = desk.view().lease_of(&intent.lease);
+        let request = CheckContext::new(desk.present(), sender, lease.as_ref(), wall_ms);
+        let obstacles = desk.view().risk().obstacles_to_exit(&key, Some(&intent.trader), &request);
+        if !obstacles.is_empty() {
+            let (overlap, _) =
+                check_replacement(desk.view(), desk.present(), &old, &intent, (sender, wall_ms), &state);
+            protection::on(desk, Event::Refused { intent: &intent, overlap, reasons: &obstacles });
+            return Ok(Answer::order_refused(obstacles));
+        }
+    }
+
+    let replaces_stop = protection::is_standing_stop(desk.view(), &old);
+    let answer = lift::submit_past_stops(desk, (&key, stops), |desk| {
+        check_and_authorize(desk, old, intent, (sender, wall_ms), &state)
+    });
+
+    if let OrderAnswer::Authorized { order, .. } | OrderAnswer::Replacing { order, .. } = &answer
+        && !replaces_stop
+    {
+        protection::on(desk, Event::Added(*order));
+    }
+    Ok(Answer::Order(Box::new(answer)))
+}
+
+fn check_and_authorize(
+    desk: &mut DeskMut<'_>,
+    mut old: Order,
+    intent: Intent,
+    (sender, wall_ms): (Sender, i64),
+    state: &BotState,
+) -> OrderAnswer {
+    let id = old.id;
     let (overlap, checked) =
-        check_replacement(desk.view(), desk.present(), &old, &intent, (sender, wall_ms), &state);
+        check_replacement(desk.view(), desk.present(), &old, &intent, (sender, wall_ms), state);
     let valuation = match checked {
         Ok(valuation) => valuation,
         Err(reasons) => {
             protection::on(desk, Event::Refused { intent: &intent, overlap, reasons: &reasons });
-            return Ok(Answer::order_refused(reasons));
+            return OrderAnswer::Refused { reasons };
         }
     };
 
-    let replaces_stop = protection::is_standing_stop(desk.view(), &old);
-    if replaces_stop {
+    if protection::is_standing_stop(desk.view(), &old) {
         protection::on(desk, Event::BotReplacesStop { stop: &old, successor: &intent });
     }
 
     let mut new = desk.view().new_order(intent, wall_ms);
-    let new_id = new.id;
 
     // Link the orders of a conditional replacement: the venue fills at most one order of a chain.
     if let Overlap::Greater { .. } = overlap {
@@ -79,17 +114,12 @@ pub(crate) fn replace_order(desk: &mut DeskMut<'_>, replace: Replace) -> Result<
         authorization::count_messages(desk, &new, 1);
     }
 
-    let answer = match authorization::authorize(desk, new, sender, wall_ms, valuation) {
+    match authorization::authorize(desk, new, sender, wall_ms, valuation) {
         OrderAnswer::Authorized { order, signing } if !is_withdrawn => {
             OrderAnswer::Replacing { canceled: id, order, signing }
         }
         authorized => authorized,
-    };
-
-    if !replaces_stop {
-        protection::on(desk, Event::Added(new_id));
     }
-    Ok(Answer::Order(Box::new(answer)))
 }
 
 /// Checks a replacement, and returns how the two orders count. One that passes with both is made

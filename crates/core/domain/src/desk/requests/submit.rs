@@ -83,7 +83,7 @@ fn submit_legs(desk: &mut DeskMut<'_>, legs: Vec<Intent>, submit: &Submit) -> Re
     let mut submission = prepared(desk.view(), desk.present(), submission);
 
     // A sale can need the coins of stops that its bot does not know, and so would never cancel.
-    let stops = lift::stops_in_the_way(desk.view(), &submission.legs[0]);
+    let stops = lift::stops_in_the_way(desk.view(), &submission.legs[0], None);
     submission.displaces_stops = !stops.is_empty();
 
     // The closure runs as if those stops were gone. They are canceled if it authorises the order.
