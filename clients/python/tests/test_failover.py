@@ -12,12 +12,14 @@ HEDGED = [
     ("OrderService.Submit", {}),
     ("OrderService.Get", {}),
     ("LeaseService.Renew", {}),
+    ("ConfigService.Stop", {"freeze": True}),
     ("ConfigService.SetKillSwitch", {"engaged": True}),
     ("ConfigService.SetMode", {"mode": common_pb2.TRADING_MODE_HALTED}),
     ("ConfigService.SetBreaker", {"forced_open": True}),
     ("ConfigService.Apply", {"dry_run": True}),
 ]
 RESUMING = [
+    ("ConfigService.Resume", {}),
     ("ConfigService.SetKillSwitch", {"engaged": False}),
     ("ConfigService.SetMode", {"mode": common_pb2.TRADING_MODE_CANCEL_ONLY}),
     ("ConfigService.SetBreaker", {"forced_open": False}),

@@ -13,7 +13,7 @@
 //! | give way when the bot hangs | [`LeaseOptions::with_watchdog`], [`LeaseGuard::alive`] |
 //! | leave state to the standby | [`Client::state`], [`Client::set_state`], [`v1::NewOrder::state`] |
 //! | place and cancel orders | [`Client::submit`], [`Client::submit_oco`], [`Client::cancel`] |
-//! | stop trading | [`Client::set_kill_switch`], [`Client::set_mode`] |
+//! | stop trading | [`Client::stop`], [`Client::resume`], [`Client::set_kill_switch`], [`Client::set_mode`] |
 //! | follow changes | [`Client::watch_orders`], [`Client::watch_lease`] |
 //! | call any other method of [`v1`] | [`Client::call`], [`Client::call_repeatable`], [`Client::call_any`], [`Client::call_until`] |
 //! | decide what to do after a failure | [`Error`] |

@@ -142,6 +142,20 @@ impl Client {
 /// may resume trading goes only to one node, which has just answered: a silent node could execute it much
 /// later, and undo a stop.
 impl Client {
+    /// Refuses the entries of a scope and cancels the resting ones, or freezes or flattens it. With `flatten`
+    /// it goes to one node only: a late copy would close new positions.
+    pub async fn stop(&self, request: v1::StopRequest) -> Result<v1::StopResponse, Error> {
+        let request = &v1::StopRequest { request_id: or_new(request.request_id), ..request };
+        let call = |node| async move { Self::config(node).stop(request.clone()).await };
+        if request.flatten { self.call_repeatable(call).await } else { self.call_any(call).await }
+    }
+
+    /// Lifts the controls that [`Client::stop`] has set in a scope, and returns those that are left.
+    pub async fn resume(&self, request: v1::ResumeRequest) -> Result<v1::ResumeResponse, Error> {
+        let request = &v1::ResumeRequest { request_id: or_new(request.request_id), ..request };
+        self.call(|node| async move { Self::config(node).resume(request.clone()).await }).await
+    }
+
     /// Engages or releases a kill switch. With `flatten` it goes to one node only: a late copy would close
     /// new positions.
     pub async fn set_kill_switch(

@@ -40,6 +40,7 @@ use crate::trading::order::args::Order;
 use crate::trading::position::PositionCommand;
 use crate::trading::reconcile::ReconcileCommand;
 use crate::trading::statement::StatementArgs;
+use crate::trading::suspension::{Resume, Stop};
 use crate::trading::switch::{BreakerCommand, KillSwitchCommand, ModeCommand};
 use crate::trading::venue::VenueCommand;
 use crate::venue_sim::VenueSim;
@@ -130,7 +131,7 @@ pub enum Command {
     Lease(Lease),
     /// Submit, cancel, list and export orders. Each order is recorded before it reaches an exchange.
     #[command(subcommand)]
-    Order(Order),
+    Order(Box<Order>),
     /// The guard process of `lease exec`. Started by it, never by hand.
     #[command(hide = true)]
     LeaseGuard(Guard),
@@ -143,6 +144,10 @@ pub enum Command {
     /// The older name of `desk` and `node check --file-only`.
     #[command(subcommand, hide = true)]
     Config(Config),
+    /// Refuse entries and cancel the resting ones, while bots go on managing their positions.
+    Stop(Stop),
+    /// Take back `stop`, and list the controls that others have set.
+    Resume(Resume),
     /// Stop all orders, or those of one scope, and release them again.
     #[command(subcommand)]
     KillSwitch(KillSwitchCommand),

@@ -12,9 +12,19 @@ const GROUPS: [(&str, &[&str]); 7] = [
     ("Get started", &["dev", "setup", "init", "context", "completion"]),
     (
         "Trade",
-        &["desk", "lease", "order", "position", "balance", "reconcile", "journal", "statement", "venue"],
+        &[
+            "desk",
+            "lease",
+            "order",
+            "position",
+            "balance",
+            "reconcile",
+            "journal",
+            "statement",
+            "venue",
+        ],
     ),
-    ("Stop trading", &["kill-switch", "mode", "breaker"]),
+    ("Stop trading", &["stop", "resume", "kill-switch", "mode", "breaker"]),
     ("Monitor", &["status", "check", "history", "report", "audit", "notify", "safeguard"]),
     ("Operate the cluster", &["node", "member", "leader", "drain", "upgrade", "backup", "recover"]),
     ("Control access", &["user", "role", "token", "cert"]),
@@ -22,7 +32,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
 ];
 
 /// The full names of the most used commands, each with its examples. `documented.rs` parses them.
-pub const EXAMPLES: [(&str, &str); 10] = [
+pub const EXAMPLES: [(&str, &str); 11] = [
     (
         "tenure dev",
         r"
@@ -105,6 +115,15 @@ pub const EXAMPLES: [(&str, &str); 10] = [
 
   # Print one position as JSON.
   tenure position list --strategy manual --symbol BTCUSDT -o json",
+    ),
+    (
+        "tenure stop",
+        r#"
+  # Open no more positions. Bots still move their stops and exit.
+  tenure stop --reason "news at noon"
+
+  # Close the positions of one strategy at the market.
+  tenure stop --scope strategy:trend --flatten --reason "odd fills""#,
     ),
     (
         "tenure kill-switch engage",

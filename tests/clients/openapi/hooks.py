@@ -76,6 +76,9 @@ def check_administration():
     for cancel in (False, True):
         post("kill-switches/{scope}/engage", "trader:nobody", cancel=cancel)
         get("kill-switches")
+    for freeze in (False, True):
+        post("trading/{scope}/stop", "account:sim", freeze=freeze)
+    post("trading/{scope}/resume", "account:sim", reason="test")
     post("modes/{scope}/set", "account:sim", mode="reduce-only")
     post("breakers/{venue}/trip", "sim")
     for route in ("modes", "breakers", "node", "openapi.json"):

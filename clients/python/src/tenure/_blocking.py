@@ -185,6 +185,8 @@ class Client(BaseClient[Order]):
 
     status = blocking(BaseClient[Order]._status)
     switches = blocking(BaseClient[Order]._switches)
+    stop = blocking(BaseClient[Order]._stop)
+    resume = blocking(BaseClient[Order]._resume)
     engage_kill_switch = blocking(BaseClient[Order]._engage_kill_switch)
     plan_flatten = blocking(BaseClient[Order]._plan_flatten)
     release_kill_switch = blocking(BaseClient[Order]._release_kill_switch)

@@ -125,6 +125,18 @@ class BaseClient(Generic[OrderT]):
         """Returns the engaged kill switches, the modes other than normal, and the circuit breakers."""
         return self._session.call("ConfigService.Switches", config_pb2.SwitchesRequest())
 
+    def _stop(self, scope: str = "all", *, reason: str = "", freeze: bool = False, flatten: bool = False) -> Plan[config_pb2.StopResponse]:
+        """Refuses the entries of a scope and cancels the resting ones, as `tenure stop` does. `switches` shows the progress.
+
+        With `freeze` only protective stops stay. With `flatten` the positions are closed at the market; that call goes to one node only.
+        """
+        request = config_pb2.StopRequest(subject=_subject(scope), freeze=freeze, flatten=flatten, reason=_audit(reason))
+        return self._session.call("ConfigService.Stop", request)
+
+    def _resume(self, scope: str = "all", *, reason: str) -> Plan[config_pb2.ResumeResponse]:
+        """Lifts the controls that `stop` has set in a scope, and returns those that are left. It goes to one node only."""
+        return self._session.call("ConfigService.Resume", config_pb2.ResumeRequest(subject=_subject(scope), reason=_audit(reason)))
+
     def _engage_kill_switch(
         self, scope: str = "all", *, reason: str = "", cancel: bool = False, keep_stops: bool = False, flatten: bool = False
     ) -> Plan[config_pb2.SetKillSwitchResponse]:

@@ -101,6 +101,8 @@ def _stops_trading(name: str, request: Any) -> bool:
         case "ConfigService.SetKillSwitch":
             # A late copy with `flatten` would close new positions.
             return bool(request.engaged and not request.flatten)
+        case "ConfigService.Stop":
+            return not request.flatten
         case "ConfigService.SetBreaker":
             return bool(request.forced_open)
         case "ConfigService.SetMode":

@@ -170,6 +170,8 @@ class Client(BaseClient[Order], _AsyncOnly):
 
     status = awaitable(BaseClient[Order]._status)
     switches = awaitable(BaseClient[Order]._switches)
+    stop = awaitable(BaseClient[Order]._stop)
+    resume = awaitable(BaseClient[Order]._resume)
     engage_kill_switch = awaitable(BaseClient[Order]._engage_kill_switch)
     plan_flatten = awaitable(BaseClient[Order]._plan_flatten)
     release_kill_switch = awaitable(BaseClient[Order]._release_kill_switch)

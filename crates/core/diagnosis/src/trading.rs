@@ -274,12 +274,16 @@ pub(crate) fn because(reason: &str) -> String {
     if reason.is_empty() { String::new() } else { format!(" ({reason})") }
 }
 
+/// Returns the command that lifts a control: `command`, unless `tenure stop` has set it.
+fn way_out(switch: &v1::Switch, command: &str) -> String {
+    let command = if switch.resumable { "resume" } else { command };
+    format!("tenure {command} --scope {} --reason WHY", scope_of(switch))
+}
+
 fn kill_switch(switch: &v1::Switch) -> Problem {
     let scope = scope_of(switch);
-    let problem = Code::KillSwitchEngaged.warning(
-        format!("the kill switch of {scope} is engaged"),
-        format!("tenure kill-switch release --scope {scope} --reason WHY"),
-    );
+    let problem = Code::KillSwitchEngaged
+        .warning(format!("the kill switch of {scope} is engaged"), way_out(switch, "kill-switch release"));
     about(&scope, problem)
 }
 
@@ -289,7 +293,7 @@ fn restricted_mode(switch: &v1::Switch) -> Problem {
     // The text must stay: released nodes name the incident of a mode by it, and all nodes share incidents.
     let problem = Code::ModeRestricted.warning(
         format!("the mode of {scope} is {}", Mode(switch.mode())),
-        format!("tenure mode set normal --scope {scope} --reason WHY"),
+        way_out(switch, "mode set normal"),
     );
     about(&scope, Problem { mode: switch.mode, ..problem })
 }

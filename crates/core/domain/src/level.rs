@@ -261,6 +261,9 @@ pub const TRIALS_ADMIT_CANCELS: FeatureLevel = FeatureLevel(8);
 /// From this level on, the state has the part of a Spot position that its bot's closed trades have left.
 pub const REMAINDERS: FeatureLevel = FeatureLevel(8);
 
+/// From this level on, the log has the commands of `tenure stop` and `tenure resume`.
+pub const SUSPENSIONS: FeatureLevel = FeatureLevel(8);
+
 impl Default for FeatureLevel {
     fn default() -> Self {
         Self::UNRECORDED

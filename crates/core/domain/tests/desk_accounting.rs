@@ -18,6 +18,7 @@ use domain::trading::balance::{BalanceEntry, Difference, Transfer};
 use domain::trading::command::{Adjustment, TradingAction};
 use domain::trading::mass_cancel::Stage;
 use domain::trading::position::Position;
+use domain::trading::suspension::Severity;
 use domain::trading::{Day, PositionKey, Total, Unassigned};
 use domain::{Audit, Decimal, Serial, State};
 use goldenscript::ArgumentConsumer;
@@ -55,6 +56,16 @@ pub(crate) fn action(
             let (keep_stops, flatten) = (option == Some("keep_stops"), option == Some("flatten"));
             TradingAction::KillAndCancel { subject, keep_stops, flatten, audit }
         }
+        "suspend" => {
+            let subject = trading::subject(args)?;
+            let severity = match args.next_pos() {
+                Some("freeze") => Severity::Freeze,
+                Some("flatten") => Severity::Flatten,
+                _ => Severity::Entries,
+            };
+            TradingAction::Suspend { subject, severity, audit }
+        }
+        "resume" => TradingAction::Resume { subject: trading::subject(args)?, audit },
         "acknowledge" => TradingAction::AcknowledgeLostStop { position: PositionKey::of(&intent()), audit },
         "day" => TradingAction::SetDay { day: Day(next(args)?.parse()?), audit },
         "stage" => {
@@ -138,6 +149,13 @@ pub(crate) fn show(state: &State, what: &str, wall_ms: i64) -> Result<Vec<String
                 let is_repeated = repetition != requests::CancelRepetition::Deferred;
                 lines.push(format!("the cancel of {} is repeated: {is_repeated}", order.id));
             }
+        }
+        "entries" => {
+            let entries = domain::desk::kill_switch::suspended_entries(state.desk());
+            lines.push(format!(
+                "to cancel: [{}]",
+                Vec::from_iter(entries.map(|it| it.id.to_string())).join(", ")
+            ));
         }
         "cancels" => {
             for (subject, mass_cancel) in &state.trading().switches.mass_cancels {

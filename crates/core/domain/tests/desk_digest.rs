@@ -811,7 +811,15 @@ pub(crate) fn no_field_is_forgotten(image: Image) {
     for (_, MarketPrice { price: _, venue_ms: _ }) in market_prices.0 {}
     for (_, Ledger { number: _, read_to: _ }) in ledgers.0 {}
     for (_, Breaker { phase: _, since: _, until: _, openings: _, trials: _, note: _ }) in breakers {}
-    let Switches { kills, modes: _, breakers: _, mass_cancels, is_recovering: _, lifted_stops: _ } = switches;
+    let Switches {
+        kills,
+        modes: _,
+        breakers: _,
+        mass_cancels,
+        is_recovering: _,
+        lifted_stops: _,
+        suspensions: _,
+    } = switches;
     for (
         _,
         MassCancel {

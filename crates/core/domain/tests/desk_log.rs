@@ -18,6 +18,7 @@
 //! | `cancel KEY [lease=L] [token=N] [mode=M]`, `cancel KEY by=NAME` | requests a cancel under a lease, as an operator, or with `by=cluster` as the leader |
 //! | `venue KEY FACT…`, `bot KEY FACT…` | reports a fact, as in `tests/orders.rs`; `as=client` names the order by its client order id. Without KEY, `as=venue` names it by the venue order id `id=V`, and `client=TEXT` by a client order id of any cluster; `account=A`, `symbol=S` report it for another account or symbol; `created=MS` is the time of its creation |
 //! | `stand_in KEY` | takes the step that is due for the stand-in stops of that order's position |
+//! | `suspend SCOPE [NAME] [freeze\|flatten]`, `resume SCOPE [NAME]`, `show entries` | `tenure stop` and `resume`; prints the entries that the leader must cancel |
 //! | `resolve KEY` | resolves an order as an operator |
 //! | `adopt ORDER… [strategy=S]`, `show adoption\|late_adoption` | gives orders of `main` to a strategy, by default `mm`; prints what a dry run for `mm` selects, and its warnings; a late one names all futures stops. A report has another program's client order id in `name=` |
 //! | `kill SCOPE [NAME]`, `unkill …`, `mode SCOPE [NAME] MODE`, `breaker VENUE open\|closed`, each with `reason=TEXT` | changes a switch |
@@ -274,6 +275,11 @@ scripts! { Script, "tests/desk_log",
     stranded
     stray_reports
     sums
+    suspension_cancels_entries
+    suspension_ends_with_restore
+    suspension_keeps_doubtful_stops
+    suspension_keeps_list
+    suspension_loosens_nothing
     switches
     trading_day
     trailing_stops

@@ -220,6 +220,9 @@ fn each_record_field_counts() {
         let first = LiftedStop { position: key(), cancel: None, attempts: 0 };
         trading.switches.lifted_stops.entry(OrderId(Serial(1))).or_insert(first)
     }
+    fn suspension(trading: &mut Trading) -> &mut domain::trading::suspension::Suspension {
+        trading.switches.suspensions.entry(Subject::All).or_default()
+    }
     fn key() -> PositionKey {
         PositionKey::of(&intent())
     }
@@ -291,6 +294,9 @@ fn each_record_field_counts() {
             |trading| _ = lifted(trading),
             |trading| lifted(trading).cancel = Some(Serial(2)),
             |trading| lifted(trading).attempts = 1,
+            |trading| suspension(trading).cancels_entries = true,
+            |trading| suspension(trading).owns_mode = true,
+            |trading| suspension(trading).owns_kill_switch = true,
         ],
     );
 }

@@ -58,5 +58,6 @@ mod reliability;
 mod reliability_digest;
 mod scripts;
 mod skipped_sums;
+mod suspension_properties;
 mod trading;
 mod words;

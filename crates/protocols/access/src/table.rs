@@ -82,7 +82,9 @@ pub fn permission(method: Method) -> Permission {
         | Method::AccountAssign => Operate,
 
         Method::ConfigShow | Method::ConfigSwitches | Method::ConfigPlanFlatten => Read,
-        Method::ConfigSetKillSwitch
+        Method::ConfigStop
+        | Method::ConfigResume
+        | Method::ConfigSetKillSwitch
         | Method::ConfigSetMode
         | Method::ConfigSetBreaker
         | Method::ConfigAudits

@@ -571,6 +571,13 @@
 
 /**
  * @typedef {{
+ *   not_canceled: number,
+ *   open: number,
+ * }} OpenEntries
+ */
+
+/**
+ * @typedef {{
  *   account: string | null,
  *   algorithm: string | null,
  *   amendment: Amendment | null,
@@ -883,6 +890,7 @@
 
 /**
  * @typedef {Note & {
+ *   entries: OpenEntries | null,
  *   mode: string,
  *   scope: string,
  * }} TradingMode

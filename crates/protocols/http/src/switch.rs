@@ -1,5 +1,5 @@
-//! `/api/v1/kill-switches`, `/api/v1/modes` and `/api/v1/breakers`: shows and sets the switches that stop
-//! trading. Bodies have the format of `tenure kill-switch`, `mode` and `breaker … -o json`.
+//! `/api/v1/trading`, `/api/v1/kill-switches`, `/api/v1/modes` and `/api/v1/breakers`: shows and sets the
+//! switches that stop trading. Bodies have the format of the commands with `-o json`.
 //!
 //! A change that resumes trading needs a reason.
 //!
@@ -9,6 +9,7 @@ use std::str::FromStr;
 
 use axum::extract::State;
 use tenure_json::request::ChangeReason;
+use tenure_json::suspension::{Resumed, StopTrading, Stopped};
 use tenure_json::switch::{
     Breaker, Engage, FlattenPlan, KillSwitch, SetMode, SwitchedBreaker, SwitchedKillSwitch, SwitchedMode,
     TradingDay, TradingMode,
@@ -28,6 +29,33 @@ async fn switches(config: &Config) -> Result<v1::SwitchesResponse, Refusal> {
 
 fn parsed<T: FromStr<Err = String>>(field: &str, text: &str) -> Result<T, Refusal> {
     text.parse().map_err(|error| invalid_request(format!("{field}: {error}")))
+}
+
+pub(crate) async fn stop(
+    State(config): State<Config>,
+    Name(scope): Name,
+    OptionalBody(body): OptionalBody<StopTrading>,
+) -> Result<Reply<Stopped>, Refusal> {
+    let StopTrading { freeze, flatten, actor, reason, request_id } = body;
+    let scope: Scope = parsed("scope", &scope)?;
+    let (reason, request_id) = ChangeReason { actor, reason, request_id }.into_wire()?;
+
+    let request = v1::StopRequest { subject: Some(scope.0.clone()), freeze, flatten, reason, request_id };
+    let response = config.stop(Request::new(request)).await?.into_inner();
+    Ok(Reply::new(response.header.clone(), Stopped::new(&scope, response)))
+}
+
+pub(crate) async fn resume(
+    State(config): State<Config>,
+    Name(scope): Name,
+    Body(why): Body<ChangeReason>,
+) -> Result<Reply<Resumed>, Refusal> {
+    let scope: Scope = parsed("scope", &scope)?;
+    let (reason, request_id) = why.into_wire()?;
+
+    let request = v1::ResumeRequest { subject: Some(scope.0.clone()), reason, request_id };
+    let response = config.resume(Request::new(request)).await?.into_inner();
+    Ok(Reply::new(response.header.clone(), Resumed::new(&scope, response)))
 }
 
 pub(crate) async fn kill_switches(State(config): State<Config>) -> Result<List<KillSwitch>, Refusal> {

@@ -41,6 +41,7 @@ pub mod request;
 pub mod safeguard;
 pub mod status;
 mod strict;
+pub mod suspension;
 pub mod switch;
 pub mod token;
 pub mod trading;

@@ -24,7 +24,7 @@ pub struct Note {
 
 impl From<v1::Switch> for Note {
     fn from(switch: v1::Switch) -> Self {
-        let v1::Switch { subject: _, mode: _, actor, reason, serial, at_ms, mass_cancel: _ } = switch;
+        let v1::Switch { actor, reason, serial, at_ms, .. } = switch;
         Self { actor: Some(actor), reason: Some(reason), serial: Some(serial), at: rfc3339(at_ms) }
     }
 }
@@ -142,7 +142,7 @@ impl From<v1::PlanFlattenResponse> for FlattenPlan {
 
 /// The schema of a [`MassCancel`] that is flattened into another object, or missing: none of its fields is
 /// required.
-enum Progress {}
+pub(crate) enum Progress {}
 
 impl ToSchema for Progress {
     fn schemas(schemas: &mut Vec<(String, RefOr<Schema>)>) {
@@ -185,11 +185,26 @@ pub struct TradingMode {
     pub mode: String,
     #[serde(flatten)]
     pub note: Note,
+    /// Only while `tenure stop` cancels the entries of the scope.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub entries: Option<OpenEntries>,
+}
+
+record! {
+    /// The open orders of a stopped scope that would open or enlarge a position.
+    #[derive(Clone, Copy, Debug, Serialize, ToSchema)]
+    pub struct OpenEntries from v1::OpenEntries {
+        /// Those that the cluster is canceling.
+        pub open: u64,
+        /// Those that it cannot cancel, such as on direct accounts.
+        pub not_canceled: u64,
+    }
 }
 
 impl From<v1::Switch> for TradingMode {
     fn from(switch: v1::Switch) -> Self {
-        Self { scope: scope_of(&switch), mode: Mode(switch.mode()).to_string(), note: switch.into() }
+        let (mode, entries) = (Mode(switch.mode()).to_string(), optional(switch.entries));
+        Self { scope: scope_of(&switch), mode, note: switch.into(), entries }
     }
 }
 
@@ -201,7 +216,7 @@ impl TradingMode {
 
     /// Returns the view of a scope in the normal mode. The cluster lists only other modes.
     pub fn normal(scope: String) -> Self {
-        Self { scope, mode: Mode(v1::TradingMode::Normal).to_string(), note: Note::default() }
+        Self { scope, mode: Mode(v1::TradingMode::Normal).to_string(), note: Note::default(), entries: None }
     }
 }
 

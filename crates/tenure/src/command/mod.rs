@@ -27,7 +27,7 @@ use crate::slips::Names;
 use crate::trading::desk::{self, Config, DeskCommand};
 use crate::trading::order::args::Order;
 use crate::trading::venue::VenueCommand;
-use crate::trading::{balance, journal, order, position, reconcile, statement, switch, venue};
+use crate::trading::{balance, journal, order, position, reconcile, statement, suspension, switch, venue};
 
 pub fn run(args: Args, names: &Names) -> Result<()> {
     // These commands do not use the client that is built below.
@@ -125,7 +125,7 @@ async fn run_remote(target: &Target, command: Command, format: Format, names: &N
     }
 
     let client = Client::new(&target.endpoints, target.options()?)?;
-    if let Command::Order(Order::Tail { .. }) = command {
+    if matches!(&command, Command::Order(order) if matches!(**order, Order::Tail { .. })) {
         // A tail never ends, so the names are checked before it and not afterwards.
         names.explain(&client, Ok(())).await?;
     }
@@ -151,7 +151,7 @@ async fn ask_cluster(client: &Client, command: Command, format: Format) -> Resul
         Command::History { since } => history::run(client, since, format).await,
         Command::Report(command) => report::run(client, command, format).await,
         Command::Lease(lease) => lease::run(client, lease, format).await,
-        Command::Order(order) => order::run(client, order, format).await,
+        Command::Order(order) => order::run(client, *order, format).await,
         // Monitoring systems read the level from the exit code.
         Command::Check(check) => match check::run(client, check, format).await? {
             0 => Ok(()),
@@ -162,6 +162,8 @@ async fn ask_cluster(client: &Client, command: Command, format: Format) -> Resul
             let failure = Failure::wrap(error).downcast::<Failure>()?;
             Err(explain_skipped_init(client, failure, "tenure init").await.into())
         }
+        Command::Stop(arguments) => suspension::stop(client, arguments, format).await,
+        Command::Resume(arguments) => suspension::resume(client, arguments, format).await,
         Command::KillSwitch(command) => switch::kill_switch(client, command, format).await,
         Command::Mode(command) => switch::mode(client, command, format).await,
         Command::Breaker(command) => switch::breaker(client, command, format).await,

@@ -59,15 +59,22 @@ fn left_line(LeftPosition { account, symbol, position_side, quantity, cause, .. 
     format!("left: {quantity} {} on account {account}: {cause}", position_name(symbol, position_side))
 }
 
+/// How a command judges a remainder that is too small for an order.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Dust {
+    IsClosed,
+    IsLeft,
+}
+
 /// Fails if a position is still open. `rests` are those that the cluster could not close, and `direct` those
 /// of direct accounts, which only their bots can close.
-pub(super) fn all_closed(flatten: &Flatten) -> Result<(), Failure> {
+pub(super) fn all_closed(flatten: &Flatten, dust: Dust) -> Result<(), Failure> {
+    let is_only_dust = flatten.rests.iter().all(|rest| rest.typed_cause() == Some(Cause::Dust));
     let (reason, next) = match (&flatten.rests[..], &flatten.direct[..]) {
         ([], []) => return Ok(()),
         ([], _) => ("ACCOUNT_MODE", "close them at the exchange"),
-        (rests, []) if rests.iter().all(|rest| rest.typed_cause() == Some(Cause::Dust)) => {
-            ("REFUSED", "nothing: no order can close dust")
-        }
+        (_, []) if is_only_dust && dust == Dust::IsClosed => return Ok(()),
+        (_, []) if is_only_dust => ("REFUSED", "nothing: no order can close dust"),
         (rests, _) if rests.iter().any(|rest| rest.typed_cause() == Some(Cause::NoStrategy)) => (
             "REFUSED",
             "assign the positions without a strategy (see `tenure reconcile report`), remove the cause in each other `left:` line and repeat the command, or close them at the exchange",
@@ -115,9 +122,21 @@ mod tests {
 
     #[test]
     fn any_left_position_fails() {
-        let outcome = |rests, direct| all_closed(&v1::Flatten { rests, direct, ..Default::default() }.into());
+        let outcome = |rests, direct| {
+            all_closed(&v1::Flatten { rests, direct, ..Default::default() }.into(), Dust::IsLeft)
+        };
         assert!(outcome(vec![], vec![]).is_ok());
         assert_eq!(outcome(vec![dust()], vec![]).unwrap_err().reason, "REFUSED");
         assert_eq!(outcome(vec![], vec![dust()]).unwrap_err().reason, "ACCOUNT_MODE");
+    }
+
+    #[test]
+    fn stop_passes_only_dust() {
+        let outcome = |rests| all_closed(&v1::Flatten { rests, ..Default::default() }.into(), Dust::IsClosed);
+        let small = v1::LeftPosition { cause_code: "dust".into(), ..dust() };
+        let refused = v1::LeftPosition { cause: "the exchange refuses the order".into(), ..dust() };
+
+        assert!(outcome(vec![small.clone()]).is_ok());
+        assert!(outcome(vec![small, refused]).is_err());
     }
 }

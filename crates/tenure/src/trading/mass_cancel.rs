@@ -6,26 +6,25 @@
 
 use std::time::Duration;
 
-use anyhow::Result;
 use cli_common::failure::{Exit, Failure};
-use cli_common::output::{Format, warn};
+use cli_common::output::warn;
 use cli_common::requests::show_desk;
 use tenure_client::Client;
-use tenure_json::switch::{KillSwitch, MassCancel, SwitchedKillSwitch};
+use tenure_json::switch::{KillSwitch, MassCancel};
 use tokio::time::{Instant, sleep, timeout};
 use wire::switch::Scope;
 use wire::v1;
 
-use super::flatten;
+use super::flatten::{self, Dust};
 use super::order::{count_open_orders, count_protective_stops};
 use super::switch::switches;
 
 /// Pause between two questions about the progress, and between two lines about it.
-const POLL_PAUSE: Duration = Duration::from_millis(200);
+pub(super) const POLL_PAUSE: Duration = Duration::from_millis(200);
 const PROGRESS_PAUSE: Duration = Duration::from_secs(1);
 
 /// Time without progress after which the command ends: twice what a failover and a proof of absence take.
-const STALL_MAX: Duration = Duration::from_secs(60);
+pub(super) const STALL_MAX: Duration = Duration::from_secs(60);
 
 /// Maximum number of orders that a message names. The JSON has more.
 const ORDERS_NAMED_MAX: usize = 20;
@@ -58,7 +57,7 @@ pub(super) async fn stops_at_stake(client: &Client, Scope(subject): &Scope) -> S
 
 /// Warns of the open orders in a scope that were placed by hand. No kill switch cancels them, so a flat
 /// account may not stay flat.
-async fn warn_of_orders_by_hand(client: &Client, Scope(subject): &Scope) {
+pub(super) async fn warn_of_orders_by_hand(client: &Client, Scope(subject): &Scope) {
     let count = count_open_orders(client, Default::default(), |order| {
         is_by_hand(order) && is_in_scope(subject, order)
     });
@@ -87,34 +86,29 @@ fn is_in_scope(subject: &v1::Subject, order: &v1::Order) -> bool {
     }
 }
 
-/// Waits for the mass cancel of an engaged kill switch, and prints its counts. Fails if orders or, after a
-/// flatten, positions are left. `flattens` is the flag `--flatten`.
+/// Waits for the mass cancel of an engaged kill switch, and updates its progress. Returns the text for
+/// people, and fails if orders or, after a flatten, positions are left. `flattens` is the flag `--flatten`.
 pub(super) async fn follow(
     client: &Client,
     scope: &Scope,
-    mut switched: SwitchedKillSwitch,
+    progress: Option<&mut MassCancel>,
     flattens: bool,
-    format: Format,
-) -> Result<()> {
+    dust: Dust,
+) -> (String, Result<(), Failure>) {
     // A node of an older version engages the switch, and ignores the request to cancel.
-    let Some(progress) = &mut switched.mass_cancel else {
-        format.one(&switched, |_| format!("{scope}: engaged"))?;
-        return Err(Failure::new(
-            Exit::Conflict,
-            "REFUSED",
-            "the kill switch cancels no orders",
-            "tenure upgrade status",
-        )
-        .into());
+    let Some(progress) = progress else {
+        let message = "the kill switch cancels no orders";
+        let failure = Failure::new(Exit::Conflict, "REFUSED", message, "tenure upgrade status");
+        return (format!("{scope}: engaged"), Err(failure));
     };
 
     // The residual positions of an earlier flatten are no failure of a mass cancel.
     let follows_flatten =
         flattens || progress.flatten.as_ref().is_some_and(|flatten| !flatten.pending_accounts.is_empty());
-    let waited = wait(client, &switched.scope, progress).await;
+    let waited = wait(client, &scope.to_string(), progress).await;
     let positions = progress.flatten.as_ref().filter(|_| follows_flatten);
     let outcome = waited
-        .and_then(|()| positions.map_or(Ok(()), flatten::all_closed))
+        .and_then(|()| positions.map_or(Ok(()), |positions| flatten::all_closed(positions, dust)))
         .and_then(|()| all_canceled(progress));
 
     if positions.is_some() {
@@ -123,8 +117,7 @@ pub(super) async fn follow(
 
     let mut lines = vec![format!("{scope}: engaged; {}", counts(progress))];
     lines.extend(positions.into_iter().flat_map(flatten::left_lines));
-    format.one(&switched, |_| lines.join("\n"))?;
-    Ok(outcome?)
+    (lines.join("\n"), outcome)
 }
 
 /// Polls the kill switch and updates `progress` until it is finished. Fails after [`STALL_MAX`] without

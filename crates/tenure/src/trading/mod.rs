@@ -2,7 +2,7 @@
 //!
 //! * the desk: [`desk`], [`desk_file`], [`desk_symbols`], [`venue`](mod@self::venue), [`venue_configure`];
 //! * orders: [`order`];
-//! * stop trading: [`switch`], [`mass_cancel`], [`flatten`], [`break_glass`];
+//! * stop trading: [`suspension`], [`switch`], [`mass_cancel`], [`flatten`], [`break_glass`];
 //! * accounts: [`position`], [`balance`], [`reconcile`], [`reconcile_run`], [`journal`], [`statement`];
 //! * the digits of amounts in their tables: [`amounts`]; the rows of their exports: [`rows`].
 
@@ -21,6 +21,7 @@ pub mod reconcile;
 mod reconcile_run;
 mod rows;
 pub mod statement;
+pub mod suspension;
 pub mod switch;
 pub mod venue;
 mod venue_configure;

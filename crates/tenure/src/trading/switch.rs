@@ -24,7 +24,8 @@ use tenure_json::switch::{
 use wire::switch::{self, Scope};
 use wire::v1;
 
-use super::{flatten, mass_cancel};
+use super::flatten::{self, Dust};
+use super::mass_cancel;
 use crate::access::audits;
 use crate::args::Why;
 use crate::command::{confirmed, reason};
@@ -123,7 +124,7 @@ pub enum BreakerCommand {
 pub struct ScopeArgument {
     /// all, venue:NAME, account:NAME, strategy:NAME, trader:NAME or symbol:NAME.
     #[arg(long, default_value = "all")]
-    scope: Scope,
+    pub(super) scope: Scope,
 }
 
 /// The scope that a command shows.
@@ -176,14 +177,18 @@ pub async fn kill_switch(client: &Client, command: KillSwitchCommand, format: Fo
     let request =
         v1::SetKillSwitchRequest { subject: Some(scope.0.clone()), request_id: request_id(), ..request };
     let response = client.set_kill_switch(request.clone()).await?;
-    let switched = SwitchedKillSwitch::new(&scope, &request, response);
+    let mut switched = SwitchedKillSwitch::new(&scope, &request, response);
     if !switched.warning.is_empty() {
         warn(&switched.warning);
     }
 
     // The switch is committed. The leader cancels in the background, and the command waits for that.
     if request.cancel || request.cancel_except_stops {
-        return mass_cancel::follow(client, &scope, switched, request.flatten, format).await;
+        let progress = switched.mass_cancel.as_mut();
+        let (summary, outcome) =
+            mass_cancel::follow(client, &scope, progress, request.flatten, Dust::IsLeft).await;
+        format.one(&switched, |_| summary.clone())?;
+        return Ok(outcome?);
     }
     let state = if request.engaged { "engaged" } else { "released" };
     print(format, &switched, &switched.scope, state, switched.changed)

@@ -1,5 +1,5 @@
-//! Cancels orders that no bot cancels: those of a kill switch with `--cancel`, and those of a strategy that
-//! has lost its lease.
+//! Cancels orders that no bot cancels: those of a kill switch with `--cancel`, those of a strategy that has
+//! lost its lease, and the entries after `tenure stop`.
 //!
 //! The leader authorises the first cancel of each order here, a few at a time and in the order of the
 //! [`CancelQueue`]. Repeats are left to [`Controller::repeat_cancels`]. The log has the progress, so the next
@@ -32,7 +32,8 @@ use crate::limits::{MASS_CANCELS_MAX, ROUND_PAUSE};
 use crate::lost_leases::{LostLeases, count_kept_stops, count_stops};
 
 impl Controller {
-    /// Proposes the first cancel of each order that a kill switch or a lost lease covers. Never returns.
+    /// Proposes the first cancel of each order that a kill switch, a lost lease or a suspension covers. Never
+    /// returns.
     pub(crate) async fn cancel_in_mass(&self, handle: &AccountHandle) {
         let mut lost = LostLeases::default();
         let mut queue = CancelQueue::default();
@@ -75,12 +76,12 @@ impl Controller {
         let state = self.0.replica.local();
 
         // Lost leases are timed even while no cancel may be sent.
+        let abandoned = timestamp.map(|timestamp| lost.abandoned_orders(&state, account, timestamp.time));
+        let abandoned_ids: BTreeSet<OrderId> = abandoned.iter().flatten().map(|order| order.id).collect();
+
         let mut orders = Vec::new();
-        if let Some(timestamp) = timestamp {
-            let abandoned = lost.abandoned_orders(&state, account, timestamp.time);
-            if may_cancel {
-                orders = [killed_orders(&state, account), abandoned].concat();
-            }
+        if let Some(abandoned) = abandoned.filter(|_| may_cancel) {
+            orders = [killed_orders(&state, account), abandoned, suspended_entries(&state, account)].concat();
         }
         orders.retain(|order| !state.desk().has_firm_cancel(order));
 
@@ -89,9 +90,8 @@ impl Controller {
         orders.retain(|order| !order.is_target() || !ids.contains(&order.stop_leg()));
         queue.refill(orders.iter().map(|order| (order.id, order.symbol().clone())).collect());
 
-        // An order that no kill switch covers is here for a lost lease.
         let mut audits = Vec::new();
-        for order in &orders {
+        for order in orders.iter().filter(|order| abandoned_ids.contains(&order.id)) {
             if !state.desk().is_in_mass_cancel(order)
                 && let Some(strategy) = order.acting_strategy()
                 && lost.mark_announced(strategy)
@@ -213,6 +213,12 @@ fn killed_orders<'a>(state: &'a State, account: &AccountId) -> Vec<&'a Order> {
         }
     }
     orders
+}
+
+/// Returns the orders of an account that `tenure stop` must cancel.
+fn suspended_entries<'a>(state: &'a State, account: &AccountId) -> Vec<&'a Order> {
+    let entries = kill_switch::suspended_entries(state.desk()).map(|row| &**row);
+    entries.filter(|order| order.account() == account).collect()
 }
 
 /// Returns whether a resting order has a cancel, whether that is in flight or has failed.

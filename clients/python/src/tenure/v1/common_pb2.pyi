@@ -297,6 +297,8 @@ class Switch(google.protobuf.message.Message):
     SERIAL_FIELD_NUMBER: builtins.int
     AT_MS_FIELD_NUMBER: builtins.int
     MASS_CANCEL_FIELD_NUMBER: builtins.int
+    RESUMABLE_FIELD_NUMBER: builtins.int
+    ENTRIES_FIELD_NUMBER: builtins.int
     mode: global___TradingMode.ValueType
     """Only set for a mode."""
     actor: builtins.str
@@ -306,6 +308,8 @@ class Switch(google.protobuf.message.Message):
     """The sequence number of the command that set it."""
     at_ms: builtins.int
     """Wall-clock time of the change in milliseconds since 1970, for display only."""
+    resumable: builtins.bool
+    """Stop has set it, and Resume would lift it. Since 0.6.0."""
     @property
     def subject(self) -> global___Subject:
         """For a breaker: its venue."""
@@ -313,6 +317,10 @@ class Switch(google.protobuf.message.Message):
     @property
     def mass_cancel(self) -> global___MassCancel:
         """Only for a kill switch that cancels orders. Since 0.3.0."""
+
+    @property
+    def entries(self) -> global___OpenEntries:
+        """Only for a mode under which Stop cancels entries. Since 0.6.0."""
 
     def __init__(
         self,
@@ -324,11 +332,35 @@ class Switch(google.protobuf.message.Message):
         serial: builtins.int = ...,
         at_ms: builtins.int = ...,
         mass_cancel: global___MassCancel | None = ...,
+        resumable: builtins.bool = ...,
+        entries: global___OpenEntries | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["mass_cancel", b"mass_cancel", "subject", b"subject"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["actor", b"actor", "at_ms", b"at_ms", "mass_cancel", b"mass_cancel", "mode", b"mode", "reason", b"reason", "serial", b"serial", "subject", b"subject"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["entries", b"entries", "mass_cancel", b"mass_cancel", "subject", b"subject"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["actor", b"actor", "at_ms", b"at_ms", "entries", b"entries", "mass_cancel", b"mass_cancel", "mode", b"mode", "reason", b"reason", "resumable", b"resumable", "serial", b"serial", "subject", b"subject"]) -> None: ...
 
 global___Switch = Switch
+
+@typing.final
+class OpenEntries(google.protobuf.message.Message):
+    """The open orders of a stopped scope that would open or enlarge a position."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    OPEN_FIELD_NUMBER: builtins.int
+    NOT_CANCELED_FIELD_NUMBER: builtins.int
+    open: builtins.int
+    """Those that the cluster is canceling, also with an unknown outcome."""
+    not_canceled: builtins.int
+    """Those that it cannot cancel: on direct accounts, and all below feature level 8."""
+    def __init__(
+        self,
+        *,
+        open: builtins.int = ...,
+        not_canceled: builtins.int = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["not_canceled", b"not_canceled", "open", b"open"]) -> None: ...
+
+global___OpenEntries = OpenEntries
 
 @typing.final
 class MassCancel(google.protobuf.message.Message):

@@ -677,6 +677,148 @@ class ShowResponse(google.protobuf.message.Message):
 global___ShowResponse = ShowResponse
 
 @typing.final
+class StopRequest(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    SUBJECT_FIELD_NUMBER: builtins.int
+    FREEZE_FIELD_NUMBER: builtins.int
+    FLATTEN_FIELD_NUMBER: builtins.int
+    REASON_FIELD_NUMBER: builtins.int
+    REQUEST_ID_FIELD_NUMBER: builtins.int
+    freeze: builtins.bool
+    """Engages the kill switch, and cancels all orders but protective stops."""
+    flatten: builtins.bool
+    """Engages the kill switch, cancels the orders, and closes the positions with market orders. Not with `freeze`."""
+    request_id: builtins.bytes
+    """As in ApplyRequest."""
+    @property
+    def subject(self) -> tenure.v1.common_pb2.Subject:
+        """The scope to stop."""
+
+    @property
+    def reason(self) -> tenure.v1.cluster_pb2.Reason: ...
+    def __init__(
+        self,
+        *,
+        subject: tenure.v1.common_pb2.Subject | None = ...,
+        freeze: builtins.bool = ...,
+        flatten: builtins.bool = ...,
+        reason: tenure.v1.cluster_pb2.Reason | None = ...,
+        request_id: builtins.bytes = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["reason", b"reason", "subject", b"subject"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["flatten", b"flatten", "freeze", b"freeze", "reason", b"reason", "request_id", b"request_id", "subject", b"subject"]) -> None: ...
+
+global___StopRequest = StopRequest
+
+@typing.final
+class StopResponse(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: builtins.int
+    CHANGED_FIELD_NUMBER: builtins.int
+    WARNING_FIELD_NUMBER: builtins.int
+    ENTRIES_FIELD_NUMBER: builtins.int
+    MASS_CANCEL_FIELD_NUMBER: builtins.int
+    changed: builtins.bool
+    """False if the scope was stopped in this way already."""
+    warning: builtins.str
+    """For people: what the call has left undone, or why it may stop nobody."""
+    @property
+    def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...
+    @property
+    def entries(self) -> tenure.v1.common_pb2.OpenEntries:
+        """Without `freeze` and `flatten`: the entries that are still open. Unset if the node has not applied the command yet. Switches
+        shows the progress.
+        """
+
+    @property
+    def mass_cancel(self) -> tenure.v1.common_pb2.MassCancel:
+        """With `freeze` or `flatten`: as in SetKillSwitchResponse."""
+
+    def __init__(
+        self,
+        *,
+        header: tenure.v1.common_pb2.ReplyHeader | None = ...,
+        changed: builtins.bool = ...,
+        warning: builtins.str = ...,
+        entries: tenure.v1.common_pb2.OpenEntries | None = ...,
+        mass_cancel: tenure.v1.common_pb2.MassCancel | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["entries", b"entries", "header", b"header", "mass_cancel", b"mass_cancel"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["changed", b"changed", "entries", b"entries", "header", b"header", "mass_cancel", b"mass_cancel", "warning", b"warning"]) -> None: ...
+
+global___StopResponse = StopResponse
+
+@typing.final
+class ResumeRequest(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    SUBJECT_FIELD_NUMBER: builtins.int
+    REASON_FIELD_NUMBER: builtins.int
+    REQUEST_ID_FIELD_NUMBER: builtins.int
+    request_id: builtins.bytes
+    """As in ApplyRequest."""
+    @property
+    def subject(self) -> tenure.v1.common_pb2.Subject:
+        """The scope that was stopped."""
+
+    @property
+    def reason(self) -> tenure.v1.cluster_pb2.Reason:
+        """Required."""
+
+    def __init__(
+        self,
+        *,
+        subject: tenure.v1.common_pb2.Subject | None = ...,
+        reason: tenure.v1.cluster_pb2.Reason | None = ...,
+        request_id: builtins.bytes = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["reason", b"reason", "subject", b"subject"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["reason", b"reason", "request_id", b"request_id", "subject", b"subject"]) -> None: ...
+
+global___ResumeRequest = ResumeRequest
+
+@typing.final
+class ResumeResponse(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: builtins.int
+    CHANGED_FIELD_NUMBER: builtins.int
+    WARNING_FIELD_NUMBER: builtins.int
+    KILL_SWITCHES_FIELD_NUMBER: builtins.int
+    MODES_FIELD_NUMBER: builtins.int
+    BREAKERS_FIELD_NUMBER: builtins.int
+    changed: builtins.bool
+    """False if Stop had set nothing in this scope."""
+    warning: builtins.str
+    """For people: why nothing could be lifted."""
+    @property
+    def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...
+    @property
+    def kill_switches(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[tenure.v1.common_pb2.Switch]:
+        """The controls that are still set, and can apply to the scope. As in SwitchesResponse."""
+
+    @property
+    def modes(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[tenure.v1.common_pb2.Switch]: ...
+    @property
+    def breakers(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[tenure.v1.common_pb2.Switch]: ...
+    def __init__(
+        self,
+        *,
+        header: tenure.v1.common_pb2.ReplyHeader | None = ...,
+        changed: builtins.bool = ...,
+        warning: builtins.str = ...,
+        kill_switches: collections.abc.Iterable[tenure.v1.common_pb2.Switch] | None = ...,
+        modes: collections.abc.Iterable[tenure.v1.common_pb2.Switch] | None = ...,
+        breakers: collections.abc.Iterable[tenure.v1.common_pb2.Switch] | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["header", b"header"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["breakers", b"breakers", "changed", b"changed", "header", b"header", "kill_switches", b"kill_switches", "modes", b"modes", "warning", b"warning"]) -> None: ...
+
+global___ResumeResponse = ResumeResponse
+
+@typing.final
 class SetKillSwitchRequest(google.protobuf.message.Message):
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 

@@ -25,6 +25,16 @@ class ConfigServiceStub(object):
                 request_serializer=tenure_dot_v1_dot_config__pb2.ShowRequest.SerializeToString,
                 response_deserializer=tenure_dot_v1_dot_config__pb2.ShowResponse.FromString,
                 )
+        self.Stop = channel.unary_unary(
+                '/tenure.v1.ConfigService/Stop',
+                request_serializer=tenure_dot_v1_dot_config__pb2.StopRequest.SerializeToString,
+                response_deserializer=tenure_dot_v1_dot_config__pb2.StopResponse.FromString,
+                )
+        self.Resume = channel.unary_unary(
+                '/tenure.v1.ConfigService/Resume',
+                request_serializer=tenure_dot_v1_dot_config__pb2.ResumeRequest.SerializeToString,
+                response_deserializer=tenure_dot_v1_dot_config__pb2.ResumeResponse.FromString,
+                )
         self.SetKillSwitch = channel.unary_unary(
                 '/tenure.v1.ConfigService/SetKillSwitch',
                 request_serializer=tenure_dot_v1_dot_config__pb2.SetKillSwitchRequest.SerializeToString,
@@ -76,6 +86,21 @@ class ConfigServiceServicer(object):
 
     def Show(self, request, context):
         """Returns the configuration and its revision. Linearizable.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def Stop(self, request, context):
+        """Refuses entries and cancels the resting ones, while bots go on managing their positions. It can freeze or flatten a scope
+        instead. It never loosens a control. Since 0.6.0.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def Resume(self, request, context):
+        """Lifts the controls that Stop has set in a scope and nobody has set since, and returns the others. Needs a reason. Since 0.6.0.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -144,6 +169,16 @@ def add_ConfigServiceServicer_to_server(servicer, server):
                     servicer.Show,
                     request_deserializer=tenure_dot_v1_dot_config__pb2.ShowRequest.FromString,
                     response_serializer=tenure_dot_v1_dot_config__pb2.ShowResponse.SerializeToString,
+            ),
+            'Stop': grpc.unary_unary_rpc_method_handler(
+                    servicer.Stop,
+                    request_deserializer=tenure_dot_v1_dot_config__pb2.StopRequest.FromString,
+                    response_serializer=tenure_dot_v1_dot_config__pb2.StopResponse.SerializeToString,
+            ),
+            'Resume': grpc.unary_unary_rpc_method_handler(
+                    servicer.Resume,
+                    request_deserializer=tenure_dot_v1_dot_config__pb2.ResumeRequest.FromString,
+                    response_serializer=tenure_dot_v1_dot_config__pb2.ResumeResponse.SerializeToString,
             ),
             'SetKillSwitch': grpc.unary_unary_rpc_method_handler(
                     servicer.SetKillSwitch,
@@ -222,6 +257,40 @@ class ConfigService(object):
         return grpc.experimental.unary_unary(request, target, '/tenure.v1.ConfigService/Show',
             tenure_dot_v1_dot_config__pb2.ShowRequest.SerializeToString,
             tenure_dot_v1_dot_config__pb2.ShowResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def Stop(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/tenure.v1.ConfigService/Stop',
+            tenure_dot_v1_dot_config__pb2.StopRequest.SerializeToString,
+            tenure_dot_v1_dot_config__pb2.StopResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def Resume(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/tenure.v1.ConfigService/Resume',
+            tenure_dot_v1_dot_config__pb2.ResumeRequest.SerializeToString,
+            tenure_dot_v1_dot_config__pb2.ResumeResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
 

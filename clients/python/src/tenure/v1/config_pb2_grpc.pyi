@@ -39,6 +39,20 @@ class ConfigServiceStub:
     ]
     """Returns the configuration and its revision. Linearizable."""
 
+    Stop: grpc.UnaryUnaryMultiCallable[
+        tenure.v1.config_pb2.StopRequest,
+        tenure.v1.config_pb2.StopResponse,
+    ]
+    """Refuses entries and cancels the resting ones, while bots go on managing their positions. It can freeze or flatten a scope
+    instead. It never loosens a control. Since 0.6.0.
+    """
+
+    Resume: grpc.UnaryUnaryMultiCallable[
+        tenure.v1.config_pb2.ResumeRequest,
+        tenure.v1.config_pb2.ResumeResponse,
+    ]
+    """Lifts the controls that Stop has set in a scope and nobody has set since, and returns the others. Needs a reason. Since 0.6.0."""
+
     SetKillSwitch: grpc.UnaryUnaryMultiCallable[
         tenure.v1.config_pb2.SetKillSwitchRequest,
         tenure.v1.config_pb2.SetKillSwitchResponse,
@@ -101,6 +115,20 @@ class ConfigServiceAsyncStub:
         tenure.v1.config_pb2.ShowResponse,
     ]
     """Returns the configuration and its revision. Linearizable."""
+
+    Stop: grpc.aio.UnaryUnaryMultiCallable[
+        tenure.v1.config_pb2.StopRequest,
+        tenure.v1.config_pb2.StopResponse,
+    ]
+    """Refuses entries and cancels the resting ones, while bots go on managing their positions. It can freeze or flatten a scope
+    instead. It never loosens a control. Since 0.6.0.
+    """
+
+    Resume: grpc.aio.UnaryUnaryMultiCallable[
+        tenure.v1.config_pb2.ResumeRequest,
+        tenure.v1.config_pb2.ResumeResponse,
+    ]
+    """Lifts the controls that Stop has set in a scope and nobody has set since, and returns the others. Needs a reason. Since 0.6.0."""
 
     SetKillSwitch: grpc.aio.UnaryUnaryMultiCallable[
         tenure.v1.config_pb2.SetKillSwitchRequest,
@@ -168,6 +196,24 @@ class ConfigServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.config_pb2.ShowResponse, collections.abc.Awaitable[tenure.v1.config_pb2.ShowResponse]]:
         """Returns the configuration and its revision. Linearizable."""
+
+    @abc.abstractmethod
+    def Stop(
+        self,
+        request: tenure.v1.config_pb2.StopRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[tenure.v1.config_pb2.StopResponse, collections.abc.Awaitable[tenure.v1.config_pb2.StopResponse]]:
+        """Refuses entries and cancels the resting ones, while bots go on managing their positions. It can freeze or flatten a scope
+        instead. It never loosens a control. Since 0.6.0.
+        """
+
+    @abc.abstractmethod
+    def Resume(
+        self,
+        request: tenure.v1.config_pb2.ResumeRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[tenure.v1.config_pb2.ResumeResponse, collections.abc.Awaitable[tenure.v1.config_pb2.ResumeResponse]]:
+        """Lifts the controls that Stop has set in a scope and nobody has set since, and returns the others. Needs a reason. Since 0.6.0."""
 
     @abc.abstractmethod
     def SetKillSwitch(

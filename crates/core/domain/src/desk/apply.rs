@@ -124,6 +124,10 @@ fn dispatch_trading(desk: &mut DeskMut<'_>, action: TradingAction) -> Result<Tra
         TradingAction::Journal { account, action } => books::apply_journal(desk, &account, action)?,
         TradingAction::AcceptFinding { id, audit } => books::accept_finding(desk, id, *audit)?,
         TradingAction::SetMode { subject, mode, audit } => controls::set_mode(desk, subject, mode, *audit)?,
+        TradingAction::Suspend { subject, severity, audit } => {
+            controls::suspend(desk, subject, severity, *audit)?
+        }
+        TradingAction::Resume { subject, audit } => controls::resume(desk, subject, *audit)?,
         TradingAction::SetBreaker { venue, forced_open, audit } => {
             controls::set_breaker(desk, venue, forced_open, *audit)?
         }

@@ -23,6 +23,7 @@ use crate::trading::ledger::LedgerEntry;
 use crate::trading::market::MarketPrice;
 use crate::trading::mass_cancel::Stage;
 use crate::trading::scope::{Holder, PositionKey, Subject, Unassigned};
+use crate::trading::suspension::Severity;
 use crate::trading::total::Total;
 use crate::{AccountId, Decimal, OrderKey, Serial, StrategyId, Symbol, VenueId};
 
@@ -54,6 +55,10 @@ pub enum TradingAction {
     EndFlatten { subject: Subject, account: AccountId, residuals: Vec<Residual>, audit: Box<Audit> },
     /// Sets how much trading is allowed. A mode that allows more than the current one needs a reason.
     SetMode { subject: Subject, mode: Mode, audit: Box<Audit> },
+    /// Stops trading in a scope as `tenure stop` does. It never loosens a control.
+    Suspend { subject: Subject, severity: Severity, audit: Box<Audit> },
+    /// Takes back the suspension of a scope, and leaves every control that it does not own.
+    Resume { subject: Subject, audit: Box<Audit> },
     /// Forces the circuit breaker of a venue open, or resets it.
     SetBreaker { venue: VenueId, forced_open: bool, audit: Box<Audit> },
     /// Changes the phase of a venue's circuit breaker. Sent by the leader. Applies only if `expected` is the
@@ -115,11 +120,12 @@ impl TradingAction {
     pub fn stops(&self) -> bool {
         match self {
             Self::SetKillSwitch { engaged, .. } => *engaged,
-            Self::KillAndCancel { .. } | Self::EngageDelayed(_) => true,
+            Self::KillAndCancel { .. } | Self::EngageDelayed(_) | Self::Suspend { .. } => true,
             Self::SetMode { mode, .. } => *mode != Mode::Normal,
             Self::SetBreaker { forced_open, .. } => *forced_open,
             Self::TurnBreaker { turn, .. } => !matches!(turn.phase, Phase::Closed | Phase::HalfOpen),
             Self::Configure { .. }
+            | Self::Resume { .. }
             | Self::RecordLedger { .. }
             | Self::RecordPrice { .. }
             | Self::RecordReconciled { .. }
@@ -147,6 +153,8 @@ impl TradingAction {
                 | Self::KillAndCancel { .. }
                 | Self::EngageDelayed(_)
                 | Self::SetMode { .. }
+                | Self::Suspend { .. }
+                | Self::Resume { .. }
                 | Self::SetBreaker { .. }
         )
     }
@@ -161,6 +169,8 @@ impl TradingAction {
             | Self::AcceptFinding { audit, .. }
             | Self::SetDay { audit, .. }
             | Self::SetMode { audit, .. }
+            | Self::Suspend { audit, .. }
+            | Self::Resume { audit, .. }
             | Self::SetBreaker { audit, .. }
             | Self::TurnBreaker { audit, .. } => 2 * NAME_BYTES_MAX + audit.bytes(),
             Self::AdjustPosition { key: Some(_), audit, .. } => 9 * NAME_BYTES_MAX + audit.bytes(),

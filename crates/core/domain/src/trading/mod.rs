@@ -5,7 +5,7 @@
 //!   validates them as a whole, [`diff`] compares two configurations.
 //! * Halts: [`switch`] has kill switches, trading modes and breakers that people force open; [`breaker`]
 //!   opens by itself; [`mass_cancel`] follows the cancels of a kill switch, and [`flatten`] its closing
-//!   orders; [`obstacle`] names all that stops an account.
+//!   orders; [`suspension`] has what `tenure stop` has set; [`obstacle`] names all that stops an account.
 //! * State at the venue: [`ledger`] has account numbers and complete trade lists, [`reconciled`] the accounts
 //!   that were compared with their venue, [`block`] the causes for which an account or a symbol takes no
 //!   orders.
@@ -73,6 +73,7 @@ pub mod reserve;
 mod risk_view;
 pub mod scope;
 pub mod strategy;
+pub mod suspension;
 pub mod switch;
 pub mod total;
 pub mod venue;

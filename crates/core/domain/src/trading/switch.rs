@@ -13,6 +13,7 @@ use crate::orders::reason::Mode;
 use crate::trading::flatten::{Flatten, LiftedStop};
 use crate::trading::mass_cancel::MassCancel;
 use crate::trading::scope::Subject;
+use crate::trading::suspension::Suspension;
 use crate::trading::venue::Market;
 use crate::{Serial, VenueId};
 
@@ -55,6 +56,9 @@ pub struct Switches {
     /// Stops that the cluster must place again, or has placed again. They outlast their flatten: its release
     /// must not leave a position without a stop.
     pub lifted_stops: BTreeMap<OrderId, LiftedStop>,
+    /// Effects of `tenure stop`. None is empty, and each has a mode or a kill switch of its scope, which
+    /// limits their number.
+    pub suspensions: BTreeMap<Subject, Suspension>,
 }
 
 impl Switches {
@@ -118,6 +122,21 @@ impl Switches {
         changed(self.breakers.remove(venue).is_some())
     }
 
+    /// Changes the suspension of a scope. One that is empty afterwards is dropped.
+    pub(crate) fn change_suspension(&mut self, subject: &Subject, change: impl FnOnce(&mut Suspension)) {
+        let mut suspension = self.suspensions.remove(subject).unwrap_or_default();
+        change(&mut suspension);
+
+        if suspension != Suspension::default() {
+            self.suspensions.insert(subject.clone(), suspension);
+        }
+    }
+
+    /// Returns the suspension of exactly this scope; an empty one if it has none.
+    pub fn suspension(&self, subject: &Subject) -> Suspension {
+        self.suspensions.get(subject).copied().unwrap_or_default()
+    }
+
     /// Returns the mode that is set for exactly this scope. Those of wider scopes are not considered.
     pub fn mode(&self, subject: &Subject) -> Mode {
         self.modes.get(subject).map_or(Mode::Normal, |(mode, _)| *mode)
@@ -147,7 +166,7 @@ impl Switches {
 
     /// Adds all switches to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
-        let Self { kills, mass_cancels, modes, breakers, is_recovering, lifted_stops } = self;
+        let Self { kills, mass_cancels, modes, breakers, is_recovering, lifted_stops, suspensions } = self;
         for len in [kills.len(), modes.len(), breakers.len()] {
             hasher.u64(len as u64);
         }
@@ -176,6 +195,10 @@ impl Switches {
         }
         for (stop, lifted) in lifted_stops {
             lifted.feed(hasher.bytes(b"lifted stop").u64(stop.0.0));
+        }
+        for (subject, suspension) in suspensions {
+            subject.feed(hasher.bytes(b"suspension"));
+            suspension.feed(hasher);
         }
     }
 }

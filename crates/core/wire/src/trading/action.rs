@@ -33,6 +33,15 @@ pub(crate) fn trading_kind(action: &TradingAction) -> kind::Action {
             mode: log::TradingMode::from(*mode).into(),
             audit: Some((&**audit).into()),
         }),
+        TradingAction::Suspend { subject, severity, audit } => kind::Action::Suspend(log::Suspend {
+            subject: Some(subject.into()),
+            severity: log::Severity::from(*severity).into(),
+            audit: Some((&**audit).into()),
+        }),
+        TradingAction::Resume { subject, audit } => kind::Action::Resume(log::Resume {
+            subject: Some(subject.into()),
+            audit: Some((&**audit).into()),
+        }),
         TradingAction::SetBreaker { venue, forced_open, audit } => {
             kind::Action::SetBreaker(log::SetBreaker {
                 venue: venue.to_lean_string(),

@@ -25,3 +25,4 @@ pub mod mass_cancel;
 pub mod position;
 pub(crate) mod protection;
 pub mod records;
+pub mod suspension;

@@ -159,7 +159,8 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
         archived,
         journal,
     } = records;
-    let Switches { kills, mass_cancels, modes, breakers, is_recovering, lifted_stops } = switches;
+    let Switches { kills, mass_cancels, modes, breakers, is_recovering, lifted_stops, suspensions } =
+        switches;
     let Counters { positions, clocks, day, notionals, last_trades, reported_trades } = counters;
 
     log::TradingRow {
@@ -168,6 +169,7 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
         breakers: breakers.store(),
         mass_cancels: mass_cancels.store(),
         lifted_stops: lifted_stops.store(),
+        suspensions: suspensions.store(),
         reconciled: reconciled.terms.store(),
         clocks: clocks.store(),
         notionals: notionals.store(),
@@ -213,6 +215,7 @@ pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeE
         mass_cancels: Stored::load("TradingRow.mass_cancels", row.mass_cancels)?,
         is_recovering: row.is_recovering,
         lifted_stops: Stored::load("TradingRow.lifted_stops", row.lifted_stops)?,
+        suspensions: Stored::load("TradingRow.suspensions", row.suspensions)?,
         modes: Stored::load("TradingRow.modes", row.modes)?,
         breakers: Stored::load("TradingRow.breakers", row.breakers)?,
     };

@@ -1,4 +1,4 @@
-//! Format 8: the commands on the journal, and on stand-in stops.
+//! Format 8: the commands on the journal, on stand-in stops and on suspensions.
 
 use domain::orders::command::{OrderAction, StandIn};
 use domain::{Action, Command, FeatureLevel, LogTime, Stamp};
@@ -9,6 +9,7 @@ fn new_action() -> impl Strategy<Value = Action> {
     let stand_in = (crate::any::trading::position_key(), any::<Option<i64>>())
         .prop_map(|(position, wall_ms)| OrderAction::StandIn(StandIn { position, wall_ms }));
     prop_oneof![
+        1 => crate::any::trading::suspension_action().prop_map(|action| Action::Trading(Box::new(action))),
         9 => crate::any::journal::action().prop_map(|action| Action::Trading(Box::new(action))),
         1 => stand_in.prop_map(|action| Action::Order(Box::new(action))),
     ]

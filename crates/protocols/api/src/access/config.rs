@@ -11,6 +11,7 @@ use super::guard::{Guarded, guarded};
 guarded! {
     ConfigService {
         apply(ApplyRequest, signs reason) -> ApplyResponse = |_, _| Ok(());
+        stop(StopRequest, signs reason) -> StopResponse = |guard, request| guard.switch(request.subject.as_ref());
         set_kill_switch(SetKillSwitchRequest, signs reason) -> SetKillSwitchResponse = |guard, request| guard.switch(request.subject.as_ref());
         plan_flatten(PlanFlattenRequest) -> PlanFlattenResponse = |guard, request| guard.switch(request.subject.as_ref());
         set_mode(SetModeRequest, signs reason) -> SetModeResponse = |guard, request| guard.switch(request.subject.as_ref());
@@ -20,6 +21,15 @@ guarded! {
             guard.check(Subject::AllLeases)?;
             guard.check(Subject::AllAccounts)
         };
+    }
+
+    async fn resume(&self, request: Request<v1::ResumeRequest>) -> Result<Response<v1::ResumeResponse>, Status> {
+        self.switch(request.get_ref().subject.as_ref())?;
+        let mut resumed = self.service.resume(self.sign(request, |request| &mut request.reason)).await?;
+
+        let v1::ResumeResponse { kill_switches, modes, .. } = resumed.get_mut();
+        retain_visible(&self.gate.read_scope(&Caller::current()), &self.replica, [kill_switches, modes]);
+        Ok(resumed)
     }
 
     async fn show(&self, request: Request<v1::ShowRequest>) -> Result<Response<v1::ShowResponse>, Status> {
@@ -96,6 +106,7 @@ pub(super) fn retain_visible<const N: usize>(
                 switch.subject.as_ref().is_none_or(|subject| subject.scope() != v1::Scope::Account);
             if is_wider {
                 switch.mass_cancel = None;
+                switch.entries = None;
             }
         }
     }

@@ -18,10 +18,24 @@ use crate::write_id::WriteId;
 
 impl Config {
     /// Engages a kill switch, and returns whether that changed its state. Without a quorum the client gets an
-    /// error, so that it asks the next node.
-    pub(super) async fn engage(
+    /// error, so that it asks the next node. This node then keeps `set`, the ordinary command on the kill
+    /// switch that stands for `action`.
+    pub(super) async fn engage_to_the_end(
         &self,
         id: WriteId,
+        action: TradingAction,
+        set: TradingAction,
+    ) -> Result<(v1::ReplyHeader, bool), Status> {
+        // It runs in a task of its own, so that it finishes even if the client stops waiting.
+        let service = self.clone();
+        let engaging = self.replica.finish(async move { service.engage(id, action, set).await });
+        engaging.await.ok_or_else(|| Reason::OutcomeUnknown.status("the node is stopping"))?
+    }
+
+    async fn engage(
+        &self,
+        id: WriteId,
+        action: TradingAction,
         set: TradingAction,
     ) -> Result<(v1::ReplyHeader, bool), Status> {
         // The first attempt can run although its answer is lost. Only an id keeps a later attempt from
@@ -38,8 +52,7 @@ impl Config {
                 | TradingAction::KillAndCancel { subject: Subject::All, .. }
         );
         let immediate_halt = is_all.then(|| self.replica.halt_trading());
-        let (switched, late_halt) =
-            self.replica.halt_trading_unless_done(self.switch(&id, set.clone())).await;
+        let (switched, late_halt) = self.replica.halt_trading_unless_done(self.switch(&id, action)).await;
 
         // A node without a cluster trades nothing, and must not keep a switch for whichever cluster it joins
         // later.

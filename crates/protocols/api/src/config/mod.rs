@@ -32,6 +32,7 @@ mod flatten;
 pub(crate) mod futures;
 mod mass_cancel;
 mod reported_audits;
+mod suspension;
 pub(crate) mod switch;
 
 pub use draft::instrument_to_wire;
@@ -56,18 +57,8 @@ impl Config {
 
     /// Sets a switch. Returns whether its state changed.
     async fn switch(&self, id: &WriteId, action: TradingAction) -> Result<(v1::ReplyHeader, bool), Status> {
-        match propose_trading(&self.replica, id, action).await? {
-            (header, TradingAnswer::Switched(SwitchResult::Changed)) => Ok((header, true)),
-            (header, TradingAnswer::Switched(SwitchResult::Unchanged)) => Ok((header, false)),
-            (_, TradingAnswer::Switched(SwitchResult::Full)) => Err(Reason::Full.status(
-                "the limit of switches is reached; release some, or use scope all, which always works",
-            )),
-            (_, TradingAnswer::Unknown) => {
-                Err(Reason::UnknownName.status("nothing with this name exists; check the scope and the name"))
-            }
-            (_, TradingAnswer::Unexplained) => Err(missing_reason()),
-            _ => Err(reused_request_id()),
-        }
+        let (header, answer) = propose_trading(&self.replica, id, action).await?;
+        Ok((header, switched(answer)?))
     }
 
     fn audit(&self, action: &str, subject: String, reason: Option<v1::Reason>) -> Box<Audit> {
@@ -88,6 +79,21 @@ impl Config {
 /// Whether the reason means that a command has not entered the log, or may not have, for lack of a quorum.
 pub(crate) fn is_unlogged(reason: Reason) -> bool {
     matches!(reason, Reason::NoQuorum | Reason::OutcomeUnknown)
+}
+
+/// Returns whether a command has changed its switch, or the refusal.
+fn switched(answer: TradingAnswer) -> Result<bool, Status> {
+    match answer {
+        TradingAnswer::Switched(SwitchResult::Changed) => Ok(true),
+        TradingAnswer::Switched(SwitchResult::Unchanged) => Ok(false),
+        TradingAnswer::Switched(SwitchResult::Full) => Err(Reason::Full
+            .status("the limit of switches is reached; release some, or use scope all, which always works")),
+        TradingAnswer::Unknown => {
+            Err(Reason::UnknownName.status("nothing with this name exists; check the scope and the name"))
+        }
+        TradingAnswer::Unexplained => Err(missing_reason()),
+        _ => Err(reused_request_id()),
+    }
 }
 
 fn misconfigured(problems: &[Problem]) -> Status {
@@ -178,6 +184,19 @@ impl ConfigService for Config {
         Ok(Response::new(v1::ShowResponse { header: Some(header), configuration, revision }))
     }
 
+    async fn stop(&self, request: Request<v1::StopRequest>) -> Result<Response<v1::StopResponse>, Status> {
+        let id = WriteId::of(Method::ConfigStop, &request);
+        self.suspend(id, request.into_inner()).await.map(Response::new)
+    }
+
+    async fn resume(
+        &self,
+        request: Request<v1::ResumeRequest>,
+    ) -> Result<Response<v1::ResumeResponse>, Status> {
+        let id = WriteId::of(Method::ConfigResume, &request);
+        self.end_suspension(&id, request.into_inner()).await.map(Response::new)
+    }
+
     async fn set_kill_switch(
         &self,
         request: Request<v1::SetKillSwitchRequest>,
@@ -226,11 +245,8 @@ impl ConfigService for Config {
             TradingAction::SetKillSwitch { subject: subject.clone(), engaged, audit }
         };
 
-        // Engaging runs in a task of its own, so that it finishes even if the client stops waiting.
         let (header, changed) = if engaged {
-            let service = self.clone();
-            let engaging = self.replica.finish(async move { service.engage(id, set).await });
-            engaging.await.ok_or_else(|| Reason::OutcomeUnknown.status("the node is stopping"))??
+            self.engage_to_the_end(id, set.clone(), set).await?
         } else {
             self.switch(&id, set).await?
         };

@@ -12,7 +12,7 @@ use domain::{LogTime, State, TraderId, VenueId};
 use tonic::Status;
 use wire::v1;
 
-use super::mass_cancel;
+use super::{mass_cancel, suspension};
 use crate::faults::RequestErrors;
 use crate::limits::BREAKER_REOPEN_WAIT;
 use crate::refusal::Reason;
@@ -81,10 +81,13 @@ pub(super) fn mode(mode: i32) -> Result<Mode, Status> {
 pub(super) fn to_wire(state: &State, now: LogTime) -> v1::SwitchesResponse {
     let trading = state.trading();
 
-    // `engaged_switches` keeps the order of `kills`, so each switch is paired with its own scope.
-    let (mut kill_switches, modes) = engaged_switches(&trading.switches);
+    // `engaged_switches` keeps the order of the state, so each switch is paired with its own scope.
+    let (mut kill_switches, mut modes) = engaged_switches(&trading.switches);
     for (switch, subject) in kill_switches.iter_mut().zip(trading.switches.kills.keys()) {
         switch.mass_cancel = mass_cancel::progress(state, subject);
+    }
+    for (switch, subject) in modes.iter_mut().zip(trading.switches.modes.keys()) {
+        switch.entries = suspension::open_entries(state, subject);
     }
 
     // `switches.breakers` has those that an operator has forced open, and `trading.breakers` the automatic
@@ -107,8 +110,14 @@ pub(super) fn to_wire(state: &State, now: LogTime) -> v1::SwitchesResponse {
 /// Returns the engaged kill switches, and the modes other than normal.
 pub(crate) fn engaged_switches(switches: &Switches) -> (Vec<v1::Switch>, Vec<v1::Switch>) {
     let (kills, modes) = (switches.kills.clone(), switches.modes.clone());
-    let kills = kills.into_iter().map(|(subject, note)| switch(subject, Mode::Normal, note));
-    let modes = modes.into_iter().map(|(subject, (mode, note))| switch(subject, mode, note));
+    let kills = kills.into_iter().map(|(subject, note)| v1::Switch {
+        resumable: switches.suspension(&subject).owns_kill_switch,
+        ..switch(subject, Mode::Normal, note)
+    });
+    let modes = modes.into_iter().map(|(subject, (mode, note))| v1::Switch {
+        resumable: switches.suspension(&subject).owns_mode,
+        ..switch(subject, mode, note)
+    });
     (kills.collect(), modes.collect())
 }
 
@@ -179,10 +188,12 @@ fn switch(subject: Subject, mode: Mode, note: SwitchNote) -> v1::Switch {
         serial: serial.0,
         at_ms: wall_ms,
         mass_cancel: None,
+        resumable: false,
+        entries: None,
     }
 }
 
-fn subject_to_wire(subject: Subject) -> v1::Subject {
+pub(super) fn subject_to_wire(subject: Subject) -> v1::Subject {
     let (scope, name) = match subject {
         Subject::All => (v1::Scope::All, String::new()),
         Subject::Venue(id) => (v1::Scope::Venue, id.to_string()),

@@ -26,6 +26,7 @@ mod reports;
 mod request_ids;
 mod resolve;
 mod server;
+mod suspensions;
 mod users;
 mod verdicts;
 mod watches;

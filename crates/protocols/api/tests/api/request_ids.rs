@@ -297,6 +297,9 @@ async fn desk_requests(fixture: &Fixture) -> Vec<(Method, Vec<u8>)> {
         ..Default::default()
     };
 
+    let stop = v1::StopRequest { subject: normal_mode().subject, reason: reason(), ..Default::default() };
+    let resume = v1::ResumeRequest { subject: normal_mode().subject, reason: reason(), ..Default::default() };
+
     let adjust = v1::AdjustPositionRequest {
         account: "desk".into(),
         strategy: "mm".into(),
@@ -326,6 +329,8 @@ async fn desk_requests(fixture: &Fixture) -> Vec<(Method, Vec<u8>)> {
     vec![
         (Method::ConfigApply, apply.encode_to_vec()),
         (Method::ConfigSetKillSwitch, kill.encode_to_vec()),
+        (Method::ConfigStop, stop.encode_to_vec()),
+        (Method::ConfigResume, resume.encode_to_vec()),
         (Method::ConfigSetMode, normal_mode().encode_to_vec()),
         (Method::ConfigSetBreaker, breaker.encode_to_vec()),
         (Method::AccountAdjustPosition, adjust.encode_to_vec()),

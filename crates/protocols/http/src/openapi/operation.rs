@@ -135,7 +135,7 @@ fn path_parameter(path: &str) -> Option<Value> {
         "/readyz" => ("The name of a check.", text("member")),
         "/leases" => ("The name of the lease: 1 to 1024 bytes. Write a `/` as `%2F`.", text("hedger")),
         "/orders" => ("The `order_id` or the `client_order_id`.", text("1819")),
-        "/kill-switches" | "/modes" => (
+        "/trading" | "/kill-switches" | "/modes" => (
             "`all`, `venue:NAME`, `account:NAME`, `strategy:NAME`, `trader:NAME` or `symbol:NAME`.",
             text("strategy:mm"),
         ),

@@ -24,6 +24,7 @@ mod reconcile;
 mod risk;
 mod routes;
 mod series;
+mod suspensions;
 mod switches;
 mod trades;
 mod venue_check;

@@ -18,6 +18,8 @@ pub(crate) fn begin_recovery(desk: &mut DeskMut<'_>) {
     let switches = &mut desk.trading.switches;
     switches.is_recovering = true;
     switches.mass_cancels.clear();
+    // The lost part of the log may have made a suspension's controls another operator's.
+    switches.suspensions.clear();
     // Every account must be compared with its venue again.
     desk.trading.reconciled.terms.clear();
     // A lift is the cancel of a stop for a sale. The lost part of the log may have that sale already.

@@ -27,6 +27,7 @@ pub(crate) fn set_kill_switch(
     }
 
     let note = write_audit_note(desk, &audit)?;
+    desk.trading.switches.change_suspension(&subject, |suspension| suspension.owns_kill_switch = false);
 
     // A delayed command for this scope must see that it was released since: see `engage_delayed`.
     if !engaged && desk.clock.level >= level::PROTECTION {
@@ -100,6 +101,10 @@ pub(crate) fn set_mode(
     }
 
     let note = write_audit_note(desk, &audit)?;
+    desk.trading.switches.change_suspension(&subject, |suspension| {
+        suspension.owns_mode = false;
+        suspension.cancels_entries &= mode != Mode::Normal;
+    });
     Ok(TradingAnswer::Switched(desk.trading.switches.set_mode(subject, mode, note)))
 }
 
@@ -152,7 +157,7 @@ pub(crate) fn turn_breaker(
 }
 
 /// Writes the command to the audit, and returns the note that the switch keeps.
-fn write_audit_note(desk: &mut DeskMut<'_>, audit: &Audit) -> Result<SwitchNote, Refusal> {
+pub(super) fn write_audit_note(desk: &mut DeskMut<'_>, audit: &Audit) -> Result<SwitchNote, Refusal> {
     desk.audit(audit.clone())?;
     let [actor, reason] =
         [&audit.actor, &audit.reason].map(|text| truncated(text, NOTE_TEXT_BYTES_MAX).to_owned());

@@ -32,7 +32,11 @@ pub fn protective_stops_in(desk: DeskView<'_>, subject: &Subject) -> BTreeSet<Or
 }
 
 /// Returns the stops of a position that a mass cancel can keep.
-fn stops_to_keep(desk: DeskView<'_>, subject: &Subject, position: &PositionKey) -> BTreeSet<OrderId> {
+pub(super) fn stops_to_keep(
+    desk: DeskView<'_>,
+    subject: &Subject,
+    position: &PositionKey,
+) -> BTreeSet<OrderId> {
     let is_in_scope = |order: &Order| scope::covers(&desk.trading.configuration, subject, order);
     if !desk.trading.is_unread_since_recovery(&position.account, &position.symbol) {
         return PositionStops::of(desk, position).kept_among(is_in_scope);

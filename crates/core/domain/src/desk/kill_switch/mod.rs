@@ -2,11 +2,13 @@
 //!
 //! [`mass_cancel`] lists the orders, and [`kept_stops`] the stops that stay. [`flatten`] follows the closing
 //! of positions, with the [`sale`] of a Spot position, the [`lifted_stops`] that make room for it, and the
-//! [`residuals`] that it leaves. [`scope`] says what a switch covers.
+//! [`residuals`] that it leaves. [`scope`] says what a switch covers. [`entries`] finds the orders that
+//! `tenure stop` cancels without a kill switch.
 //!
 //! This part keeps the plan and its progress. It changes no order: the leader reads the plan, and requests
 //! each cancel and each closing order.
 
+mod entries;
 mod flatten;
 mod kept_stops;
 mod lifted_stops;
@@ -15,6 +17,7 @@ mod residuals;
 mod sale;
 mod scope;
 
+pub use entries::{entries_in, is_suspended_entry, suspended_entries};
 pub use flatten::{
     delays_closing, flatten_rounds, flattens_of, obstacles_to_closing, reasons_against_closing,
 };

@@ -3,7 +3,7 @@
 //! | authority | may cancel |
 //! |---|---|
 //! | an operator | any order |
-//! | the cluster | the orders of a mass cancel or a lost lease, without the stops that these keep |
+//! | the cluster | the orders of a mass cancel, a lost lease or a suspension, but none that these keep |
 //! | a bot | those under its lease, unless the mode is `halted` or it [must keep the stop][keep] |
 //!
 //! A cancel can fail, and reach the exchange minutes later. So while a protected position depends on a stop,
@@ -97,8 +97,7 @@ fn reasons_against_cancel(
 ) -> Vec<Reason> {
     let (name, token) = match by {
         Authority::Lease { lease, token } => (lease, token),
-        // The cluster cancels only for a kill switch or a lost lease.
-        Authority::Cluster if !desk.is_in_mass_cancel(order) && !kill_switch::is_abandoned(desk, order) => {
+        Authority::Cluster if !is_for_cluster_to_cancel(desk, order) => {
             return vec![Reason::NotPermitted(Field::Order)];
         }
         Authority::Cluster | Authority::Operator(_) => return Vec::new(),
@@ -120,6 +119,12 @@ fn reasons_against_cancel(
 
     // A permitted cancel is still refused if the position would be left without its stop.
     if reasons.is_empty() { protection::reasons_to_keep_stop(desk, order, name, &request) } else { reasons }
+}
+
+fn is_for_cluster_to_cancel(desk: DeskView<'_>, order: &Order) -> bool {
+    desk.is_in_mass_cancel(order)
+        || kill_switch::is_abandoned(desk, order)
+        || kill_switch::is_suspended_entry(desk, order)
 }
 
 /// Cancels an order whose status allows it, and the other leg of its list unless that is closed. Returns

@@ -34,6 +34,7 @@ use domain::trading::reconciled::Reconciled;
 use domain::trading::reserve::Reserves;
 use domain::trading::scope::{Holder, LimitKey, Owner, PositionKey, Subject, Unassigned};
 use domain::trading::strategy::Strategy as Trader;
+use domain::trading::suspension::{Severity, Suspension};
 use domain::trading::switch::{SwitchNote, SwitchResult, Switches};
 use domain::trading::total::Total;
 use domain::trading::venue::{Instrument, Venue};
@@ -538,6 +539,23 @@ pub(super) fn block() -> BoxedStrategy<TradingBlock> {
         .boxed()
 }
 
+fn suspension() -> impl Strategy<Value = Suspension> {
+    any::<[bool; 3]>().prop_map(|[cancels_entries, owns_mode, owns_kill_switch]| Suspension {
+        cancels_entries,
+        owns_mode,
+        owns_kill_switch,
+    })
+}
+
+pub(crate) fn suspension_action() -> impl Strategy<Value = TradingAction> {
+    (subject(), option::of(select(&Severity::ALL)), audit().prop_map(Box::new)).prop_map(
+        |(subject, severity, audit)| match severity {
+            Some(severity) => TradingAction::Suspend { subject, severity, audit },
+            None => TradingAction::Resume { subject, audit },
+        },
+    )
+}
+
 fn market_price() -> BoxedStrategy<MarketPrice> {
     (decimal(), any::<i64>()).prop_map(|(price, venue_ms)| MarketPrice { price, venue_ms }).boxed()
 }
@@ -564,18 +582,18 @@ fn breaker() -> BoxedStrategy<Breaker> {
 /// Generates the trading records of a state. A third of them are empty, because a snapshot then has no row
 /// for them.
 pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
-    let switches =
-        (
-            btree_map(subject(), note(), 0..3),
-            btree_map(subject(), (mode(), note()), 0..3),
-            btree_map(name::<VenueId>(), note(), 0..2),
-            btree_map(subject(), mass_cancel(), 0..2),
-            any::<bool>(),
-            btree_map(serial().prop_map(OrderId), futures::lifted_stop(), 0..2),
-        )
-            .prop_map(|(kills, modes, breakers, mass_cancels, is_recovering, lifted_stops)| {
-                Switches { is_recovering, lifted_stops, kills, modes, breakers, mass_cancels }
-            });
+    let switches = (
+        btree_map(subject(), note(), 0..3),
+        btree_map(subject(), (mode(), note()), 0..3),
+        btree_map(name::<VenueId>(), note(), 0..2),
+        btree_map(subject(), mass_cancel(), 0..2),
+        any::<bool>(),
+        btree_map(serial().prop_map(OrderId), futures::lifted_stop(), 0..2),
+        btree_map(subject(), suspension(), 0..2),
+    )
+        .prop_map(|(kills, modes, breakers, mass_cancels, is_recovering, lifted_stops, suspensions)| {
+            Switches { is_recovering, lifted_stops, kills, modes, breakers, mass_cancels, suspensions }
+        });
     let blocks = (option::of(block()), btree_map(name(), block(), 1..3))
         .prop_map(|(account, symbols)| TradingBlocks { account, symbols });
     let reconciled = (btree_map(name(), any::<u64>(), 0..3), btree_map(name(), blocks, 0..3))

@@ -11,7 +11,7 @@ use crate::args::{Args, Command};
 fn parse(line: &str) -> Result<Order, clap::Error> {
     let words = ["tenure", "order"].into_iter().chain(line.split_ascii_whitespace());
     Args::try_parse_from(words).map(|args| match args.command {
-        Command::Order(order) => order,
+        Command::Order(order) => *order,
         other => panic!("{other:?}"),
     })
 }

@@ -1,0 +1,55 @@
+//! `Stop` and `Resume` while an upgrade is unfinished. The golden scripts of `domain` have the rules of
+//! feature level 8.
+
+use domain::FeatureLevel;
+use tonic::Request;
+use wire::v1::{self, config_service_server::ConfigService};
+
+use crate::fixture::Fixture;
+
+fn all() -> Option<v1::Subject> {
+    Some(v1::Subject { scope: v1::Scope::All.into(), name: String::new() })
+}
+
+fn reason() -> Option<v1::Reason> {
+    Some(v1::Reason { actor: "ann".into(), text: "news".into() })
+}
+
+async fn stop(fixture: &Fixture, freeze: bool) -> v1::StopResponse {
+    let request = v1::StopRequest { subject: all(), freeze, reason: reason(), ..Default::default() };
+    fixture.config().stop(Request::new(request)).await.unwrap().into_inner()
+}
+
+async fn resume(fixture: &Fixture) -> v1::ResumeResponse {
+    let request = v1::ResumeRequest { subject: all(), reason: reason(), ..Default::default() };
+    fixture.config().resume(Request::new(request)).await.unwrap().into_inner()
+}
+
+#[tokio::test]
+async fn level_7_reports_what_is_left() {
+    let fixture = Fixture::at_level(FeatureLevel(7)).await;
+    fixture.opened("bid").await;
+
+    let stopped = stop(&fixture, false).await;
+    assert_eq!(stopped.entries, Some(v1::OpenEntries { open: 0, not_canceled: 1 }));
+    assert!(stopped.changed && stopped.warning.contains("no entry is canceled"), "{stopped:?}");
+    assert!(stop(&fixture, true).await.mass_cancel.is_some());
+
+    let resumed = resume(&fixture).await;
+    assert!(!resumed.changed && resumed.warning.contains("nothing is lifted"), "{resumed:?}");
+    assert_eq!((resumed.kill_switches.len(), resumed.modes[0].mode()), (1, v1::TradingMode::ReduceOnly));
+}
+
+#[tokio::test]
+async fn halt_survives_at_every_level() {
+    for level in [FeatureLevel(7), FeatureLevel::NEWEST] {
+        let fixture = Fixture::at_level(level).await;
+        let halt =
+            v1::SetModeRequest { subject: all(), mode: v1::TradingMode::Halted.into(), ..Default::default() };
+        fixture.config().set_mode(Request::new(halt)).await.unwrap();
+
+        stop(&fixture, false).await;
+        let left = resume(&fixture).await.modes;
+        assert_eq!((left[0].mode(), left[0].resumable), (v1::TradingMode::Halted, false), "{level}");
+    }
+}
