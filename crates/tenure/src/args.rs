@@ -13,6 +13,7 @@ use cli_common::output::Format;
 use cli_common::target::TargetFlags;
 use experiment::ExperimentCommand;
 use lease_exec::Guard;
+use lease_exec::run::Run;
 use redis_doctor::Doctor;
 use setup::SetupCommand;
 
@@ -129,6 +130,8 @@ pub enum Command {
     /// grows.
     #[command(subcommand)]
     Lease(Lease),
+    /// Run a bot as a strategy of the desk, behind an exchange port. A second copy waits as its standby.
+    Run(Run),
     /// Submit, cancel, list and export orders. Each order is recorded before it reaches an exchange.
     #[command(subcommand)]
     Order(Box<Order>),

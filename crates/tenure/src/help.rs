@@ -14,6 +14,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
         "Trade",
         &[
             "desk",
+            "run",
             "lease",
             "order",
             "position",
@@ -32,7 +33,7 @@ const GROUPS: [(&str, &[&str]); 7] = [
 ];
 
 /// The full names of the most used commands, each with its examples. `documented.rs` parses them.
-pub const EXAMPLES: [(&str, &str); 11] = [
+pub const EXAMPLES: [(&str, &str); 12] = [
     (
         "tenure dev",
         r"
@@ -65,6 +66,15 @@ pub const EXAMPLES: [(&str, &str); 11] = [
   tenure desk show > desk.toml
   tenure desk apply desk.toml --dry-run
   tenure desk apply desk.toml --reason "raise the limits""#,
+    ),
+    (
+        "tenure run",
+        r"
+  # Run Freqtrade as the strategy `trend`. A second copy waits as its standby.
+  tenure run trend -- freqtrade trade --config config.json
+
+  # Show the choices and check the bot's configuration, but start nothing.
+  tenure run trend --dry-run -- freqtrade trade",
     ),
     (
         "tenure lease acquire",

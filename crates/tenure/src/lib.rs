@@ -60,6 +60,9 @@ pub fn run() -> ExitCode {
         Command::Lease(Lease::Exec(exec)) => {
             command::with_target(&args.target, format, |target| lease_exec::run(exec, target, format))
         }
+        Command::Run(run) => {
+            command::with_target(&args.target, format, |target| lease_exec::run::run(run, target, format))
+        }
         Command::Experiment(command) => experiment::run(command, format),
         Command::LeaseGuard(guard) => lease_exec::run_guard(guard, format),
         _ => command::run(args, &slips::Names::of(&matches)).map(done),

@@ -18,4 +18,5 @@ pub mod failure;
 pub mod hint;
 pub mod output;
 pub mod requests;
+pub mod shell;
 pub mod target;

@@ -75,7 +75,7 @@ impl Exec {
     }
 }
 
-fn watchdog(text: &str) -> Result<Duration, String> {
+pub(crate) fn watchdog(text: &str) -> Result<Duration, String> {
     let timeout = humantime::parse_duration(text).map_err(|error| error.to_string())?;
     if timeout < WATCHDOG_MIN {
         return Err(format!("must be at least {}", humantime::format_duration(WATCHDOG_MIN)));
@@ -83,7 +83,7 @@ fn watchdog(text: &str) -> Result<Duration, String> {
     Ok(timeout)
 }
 
-fn ttl(text: &str) -> Result<Duration, String> {
+pub(crate) fn ttl(text: &str) -> Result<Duration, String> {
     let ttl = humantime::parse_duration(text).map_err(|error| error.to_string())?;
     if ttl < TTL_MIN {
         let min = humantime::format_duration(TTL_MIN);

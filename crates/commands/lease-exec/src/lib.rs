@@ -27,10 +27,12 @@
 //! | `guard`, `supervision`, `guard_link` | the guard; its state machine; the connection between the two |
 //! | `fitness` | whether a standby could start |
 //! | `progress`, `watchdog`, `signs` | whether the bot works: its silence, its route to the exchange, its signs of life |
-//! | `port` | the flags and the start of the exchange port |
+//! | `port`, `bot` | the flags and the start of the exchange port; the bots that have a preset |
+//! | `run` | `tenure run`, which chooses the flags from the desk and the bot |
 
 mod args;
 mod boot_clock;
+mod bot;
 mod fitness;
 mod guard;
 mod guard_link;
@@ -40,6 +42,7 @@ mod limits;
 mod port;
 pub mod process_tree;
 mod progress;
+pub mod run;
 mod signs;
 pub mod stop_signals;
 mod supervision;
@@ -48,6 +51,7 @@ mod waiting;
 mod watchdog;
 
 pub use args::{Exec, Guard};
+pub use bot::Bot;
 pub use guard::{programs_below, run as run_guard};
 pub use keeper::run;
 

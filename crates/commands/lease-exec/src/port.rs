@@ -7,13 +7,15 @@ use std::net::{Ipv4Addr, TcpListener};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use clap::{Args, ValueEnum};
+use clap::Args;
 use cli_common::audit::user;
 use cli_common::failure::{Exit, Failure};
-use exchange_port::{Grant, Preset, Settings, StartError};
+use exchange_port::{Grant, Settings, StartError};
 use node::config::exchange::Secret;
 use tenure_client::{Client, ConnectOptions};
 use venue::{Connect, Endpoint};
+
+use crate::Bot;
 
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Exchange port")]
@@ -50,12 +52,6 @@ pub(crate) struct PortFlags {
     /// File with USER:PASSWORD for that proxy.
     #[arg(long, value_name = "FILE", requires = "exchange_proxy")]
     exchange_proxy_login: Option<PathBuf>,
-}
-
-#[derive(Clone, Copy, Debug, ValueEnum)]
-enum Bot {
-    Freqtrade,
-    Nautilus,
 }
 
 /// A port that has its address, and waits for the grant.
@@ -98,10 +94,7 @@ impl PortFlags {
             algorithm,
             trader,
             own_balances: self.own_balances,
-            preset: self.preset.map(|bot| match bot {
-                Bot::Freqtrade => Preset::Freqtrade,
-                Bot::Nautilus => Preset::Nautilus,
-            }),
+            preset: self.preset.map(Into::into),
             endpoints: endpoints.to_vec(),
             options: options.clone(),
             exchange: self.exchange_url.clone(),

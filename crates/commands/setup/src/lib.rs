@@ -36,7 +36,6 @@ pub mod report;
 mod rollout;
 mod rotate;
 pub mod settings;
-pub mod shell;
 #[cfg(test)]
 mod tests;
 mod tokens;
@@ -45,6 +44,7 @@ use anyhow::Result;
 use clap::Subcommand;
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::Format;
+use cli_common::shell;
 pub use first_desk::first_desk;
 
 #[derive(Subcommand, Debug)]

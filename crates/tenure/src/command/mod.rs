@@ -188,6 +188,7 @@ async fn ask_cluster(client: &Client, command: Command, format: Format) -> Resul
         | Command::Context(_)
         | Command::Role(_)
         | Command::Setup(_)
+        | Command::Run(_)
         | Command::LeaseGuard(_) => unreachable!("handled before"),
     }
 }

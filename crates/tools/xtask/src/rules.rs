@@ -109,6 +109,7 @@ const OURS: [(&str, &[&str]); 44] = [
             "api",
             "cli-common",
             "domain",
+            "lease-exec",
             "store",
             "tenure-client",
             "tenure-json",

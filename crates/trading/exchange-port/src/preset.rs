@@ -3,6 +3,8 @@
 
 use std::net::SocketAddr;
 
+use tenure_client::v1;
+
 use crate::dialect::Dialect;
 
 /// The entries of ccxt's `urls.api` for Binance, each with its path. All of them lead to the port, which
@@ -49,6 +51,16 @@ pub enum Preset {
 }
 
 impl Access {
+    /// Returns the access to a simulated exchange itself, for a bot that trades this account without a port.
+    pub fn direct(address: SocketAddr, account: &v1::Account, api_key: &str, secret: &str) -> Self {
+        Self {
+            address,
+            dialect: Dialect::of_account(account),
+            api_key: api_key.into(),
+            secret: secret.into(),
+        }
+    }
+
     /// Returns the names and values of the variables for the bot's process.
     pub fn environment(&self, preset: Option<Preset>) -> Vec<(String, String)> {
         let http = format!("http://{}", self.address);
@@ -69,6 +81,8 @@ impl Access {
                     variables.push((freqtrade_url_variable(&format!("ws__{name}")), format!("{ws}/ws")));
                 }
                 variables.extend([
+                    // Freqtrade prefers `api_key` to `key`, and its older versions know only `key`.
+                    ("FREQTRADE__EXCHANGE__API_KEY".to_owned(), self.api_key.clone()),
                     ("FREQTRADE__EXCHANGE__KEY".to_owned(), self.api_key.clone()),
                     ("FREQTRADE__EXCHANGE__SECRET".to_owned(), self.secret.clone()),
                 ]);

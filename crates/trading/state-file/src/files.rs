@@ -73,6 +73,12 @@ impl StateFiles {
         Ok(())
     }
 
+    /// Returns whether a bot on this machine has run on the file at this path under the lease.
+    pub fn has_run_on(&self, path: &Path) -> bool {
+        let marker = LocalFile::new(path).ok().and_then(|file| file.marker(&self.lease));
+        marker.is_some_and(|marker| !marker.lineage.is_empty())
+    }
+
     /// Records an operator's decision for each file. The contents that were not chosen are kept aside. No bot
     /// may run on the files.
     pub async fn choose(&self, client: &Client, choice: Choice) -> Result<(), Error> {

@@ -18,6 +18,7 @@ use std::time::Duration;
 use anyhow::Result;
 use cli_common::failure::Failure;
 use cli_common::output::Format;
+use lease_exec::Bot as Preset;
 use serde::{Deserialize, Serialize};
 use tenure_client::{TTL_MIN, WATCHDOG_MIN};
 
@@ -56,9 +57,9 @@ pub struct Bot {
     /// Serve the API of Binance to the bot at 127.0.0.1:PORT. 0 takes a free port.
     #[arg(long, value_name = "PORT")]
     exchange_port: Option<u16>,
-    /// Also set the variables that this bot needs.
-    #[arg(long, requires = "exchange_port", value_parser = ["freqtrade", "nautilus"], ignore_case = true)]
-    preset: Option<String>,
+    /// Also set the variables that this bot needs. Default: freqtrade if COMMAND starts it directly.
+    #[arg(long, conflicts_with = "own_lease", ignore_case = true)]
+    preset: Option<Preset>,
     /// On Spot, show the bot only the strategy's position in each coin that it trades.
     #[arg(long, requires = "exchange_port")]
     own_balances: bool,
@@ -145,6 +146,11 @@ impl Bot {
             return Err(Failure::usage(format!("--watchdog must be at least {min}")));
         }
 
+        if self.preset.is_some() && self.exchange_port.is_none() && !self.is_known() {
+            let message = "--preset needs --exchange-port, unless COMMAND starts Freqtrade directly";
+            return Err(Failure::usage(message.into()));
+        }
+
         // The unit has a working directory of its own, and no shell.
         let program = &self.command[0];
         // A plain name is searched in `PATH`. `env` would take a word with `=` for a variable.
@@ -162,22 +168,37 @@ impl Bot {
         self.trader.as_ref().unwrap_or(&self.name)
     }
 
+    /// Returns whether `tenure run` can choose the flags. It runs on the bot's machines, which have the bot's
+    /// configuration. Behind a wrapper script it could not find that of Freqtrade.
+    fn is_known(&self) -> bool {
+        !self.own_lease
+            && (Preset::recognise(&self.command).is_some() || self.preset == Some(Preset::Nautilus))
+    }
+
     /// Returns the command that the unit runs.
     fn command_line(&self) -> Vec<String> {
         let Self { name, account, .. } = self;
+        let ttl = format!("--ttl {}ms", self.ttl.as_millis());
 
         // systemd reads its own prefixes in the first word, and refuses some characters there.
-        let mut launcher = "/usr/bin/env".to_owned();
-        if !self.own_lease {
-            launcher = format!("/usr/bin/tenure lease exec {name} --ttl {}ms", self.ttl.as_millis());
-        }
+        let mut launcher = if self.own_lease {
+            "/usr/bin/env".to_owned()
+        } else if self.is_known() {
+            format!("/usr/bin/tenure run {name} {ttl} --account {account}")
+        } else {
+            format!("/usr/bin/tenure lease exec {name} {ttl}")
+        };
+
         if let Some(port) = self.exchange_port {
-            launcher += &format!(" --exchange-port {port} --strategy {name} --account {account}");
+            launcher += &format!(" --exchange-port {port}");
         }
-        if let Some(preset) = &self.preset {
-            launcher += &format!(" --preset {preset}");
+        if self.exchange_port.is_some() && !self.is_known() {
+            launcher += &format!(" --strategy {name} --account {account}");
         }
-        if self.own_balances {
+        if let Some(preset) = self.preset {
+            launcher += &format!(" --preset {}", preset.name());
+        }
+        if self.own_balances && !self.is_known() {
             launcher += " --own-balances";
         }
         if let Some(timeout) = self.watchdog {
@@ -196,8 +217,14 @@ impl Bot {
 
     /// Returns advice if Freqtrade lacks a flag without which its standby does not take over.
     fn advice(&self) -> Vec<String> {
-        let is_freqtrade =
-            self.preset.as_ref().is_some_and(|preset| preset.eq_ignore_ascii_case("freqtrade"));
+        if self.is_known() {
+            return vec![format!(
+                "`tenure run` chooses its flags on each machine, and logs them: journalctl -u {}",
+                unit::name(&self.name)
+            )];
+        }
+
+        let is_freqtrade = self.preset == Some(Preset::Freqtrade);
         let mut advice = Vec::new();
         if is_freqtrade && self.state_file.is_empty() {
             advice.push("add --state-file tradesv3.sqlite, or share a database: else the standby buys the open trades again".into());
@@ -216,4 +243,31 @@ impl Bot {
 
 fn conflict(message: String, next: &str) -> anyhow::Error {
     refusal("CONFLICT", format!("{message}; nothing was changed"), next)
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{Args, FromArgMatches};
+
+    use super::*;
+
+    fn unit_command(arguments: &str) -> String {
+        let words = format!("bot desk trend --account main {arguments}");
+        let matches = Bot::augment_args(clap::Command::new("bot")).get_matches_from(words.split(' '));
+        Bot::from_arg_matches(&matches).unwrap().command_line().join(" ")
+    }
+
+    #[test]
+    fn known_bot_is_left_to_run() {
+        assert_eq!(
+            unit_command("-- freqtrade trade"),
+            "/usr/bin/tenure run trend --ttl 10000ms --account main -- freqtrade trade"
+        );
+        assert_eq!(
+            unit_command("--exchange-port 0 --preset freqtrade -- /opt/start"),
+            "/usr/bin/tenure lease exec trend --ttl 10000ms --exchange-port 0 --strategy trend --account main \
+             --preset freqtrade -- /opt/start"
+        );
+        assert_eq!(unit_command("-- /opt/bot"), "/usr/bin/tenure lease exec trend --ttl 10000ms -- /opt/bot");
+    }
 }

@@ -23,6 +23,7 @@ mod positions;
 mod reconcile;
 mod risk;
 mod routes;
+mod run;
 mod series;
 mod suspensions;
 mod switches;

@@ -1,4 +1,4 @@
-//! Words of the commands that set-up prints for the operator to copy.
+//! Words of the commands that Tenure prints for the operator to copy.
 
 use std::path::Path;
 
