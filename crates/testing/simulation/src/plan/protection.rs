@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
-use domain::level::ADOPTION;
+use domain::level::{ADOPTION, STAND_IN_STOPS};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
@@ -40,9 +40,10 @@ const SILENT_MS: Range<u64> = 20_000..60_000;
 /// Time until which a bot keeps the stop that it has moved in with, so that disturbances can meet it.
 const ADOPTED_UNTIL_MS: Range<u64> = 10_000..70_000;
 
-/// Mask that derives the choices of feature level 7 from the seed, so that the rest of a plan is the same
-/// without them.
+/// Masks that derive the choices of feature levels 7 and 8 from the seed, so that the rest of a plan is the
+/// same without them.
 const LEVEL_7_SEED: u64 = 0xad07_5eed;
+const LEVEL_8_SEED: u64 = 0xad08_5eed;
 
 #[derive(Clone, Debug)]
 pub struct Protection {
@@ -57,6 +58,8 @@ pub struct Protection {
     pub has_restore: bool,
     /// Whether the operator gives the restored orders back to their strategies.
     pub adopts_after_restore: bool,
+    /// Whether the operator refuses entries with `tenure stop`, and not with the mode alone.
+    pub uses_stop: bool,
     /// In the order of their starts.
     pub disturbances: Vec<(Disturbance, Range<u64>)>,
     pub end_ms: u64,
@@ -87,6 +90,12 @@ pub struct Habits {
     /// Set if it moves in with a position and a stop that were placed by hand: the time until which it leaves
     /// an adopted stop alone.
     pub adopted_until_ms: Option<u64>,
+    /// Whether it adds to its position with a resting order, which can be filled in part, and at any time.
+    pub adds: bool,
+    /// Whether it leaves its stop alone after a failed cancel, until its position changes. Freqtrade does.
+    pub cancels_once: bool,
+    /// Whether its stop is a leg of an OCO list with a target.
+    pub uses_lists: bool,
 }
 
 /// Fault of the cluster, of the exchange or of a bot.
@@ -164,11 +173,14 @@ impl Disturbance {
 
 impl Plan {
     /// Returns the plan of a run that is judged by the outcomes for positions. A seed has the same plan at
-    /// every level, apart from the additions of level 7.
+    /// every level, apart from the additions of levels 7 and 8.
     pub fn of_protection(seed: u64, level: u32) -> Self {
         let mut protection = Protection::draw(level, &mut StdRng::seed_from_u64(seed));
         if level >= ADOPTION.0 {
             protection.add_level_7(&mut StdRng::seed_from_u64(seed ^ LEVEL_7_SEED));
+        }
+        if level >= STAND_IN_STOPS.0 {
+            protection.add_level_8(&mut StdRng::seed_from_u64(seed ^ LEVEL_8_SEED));
         }
 
         // Replication takes most of the CPU time, so a run has followers only if a fault involves them.
@@ -221,6 +233,7 @@ impl Protection {
             has_history,
             has_restore: !shares_symbol && !has_history && random.random_ratio(1, 3),
             adopts_after_restore: false,
+            uses_stop: false,
             disturbances,
             end_ms: last_end_ms + AFTERMATH_MS,
         }
@@ -246,6 +259,18 @@ impl Protection {
             self.disturbances.sort_by_key(|(_, time)| time.start);
         }
     }
+
+    /// Adds the habits that make stand-in stops necessary, and `tenure stop`.
+    fn add_level_8(&mut self, random: &mut StdRng) {
+        self.uses_stop = random.random();
+        for bot in &mut self.bots {
+            bot.adds = random.random();
+            bot.cancels_once = random.random();
+
+            // Only Spot has lists, and a list cannot be replaced.
+            bot.uses_lists = self.market == Market::Spot && !bot.replaces && random.random_ratio(1, 3);
+        }
+    }
 }
 
 impl Habits {
@@ -260,6 +285,9 @@ impl Habits {
             omits_reduce_only: random.random(),
             repairs_stop: random.random(),
             adopted_until_ms: None,
+            adds: false,
+            cancels_once: false,
+            uses_lists: false,
         }
     }
 

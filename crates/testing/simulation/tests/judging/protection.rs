@@ -1,4 +1,4 @@
-//! The judge of the four outcomes, on made-up records. Each test shows a breach, and the nearest record that
+//! The judge of the five outcomes, on made-up records. Each test shows a breach, and the nearest record that
 //! is none.
 
 use rust_decimal::Decimal;
@@ -6,7 +6,8 @@ use simulation::judge::protection::record::{
     Act, Answer, Command, Completion, Control, NEVER, Order, Purpose, Request, Status, Trade, WHOLE_POSITION,
 };
 use simulation::judge::protection::{
-    Harm, IN_FLIGHT_MS, NOTICE_MS, Obstacle, RECOVERY_MS, Record, SILENT_STREAM_MS, examine, reached,
+    AFTER_OUTAGE_MS, Harm, IN_FLIGHT_MS, NOTICE_MS, Obstacle, RECOVERY_MS, Record, SILENT_STREAM_MS, examine,
+    reached,
 };
 
 /// Time of the event that a test is about.
@@ -487,4 +488,67 @@ fn unconfirmed_adoption_is_not_reached() {
     };
     assert_eq!(situations(9_000), ["adopted_stop_after_restore"]);
     assert!(situations(NEVER).is_empty());
+}
+
+/// Returns a record in which a kill switch has refused the cancel of the stop, after 5 more were bought.
+fn owed() -> Story {
+    let added = protected().bot_trades("trend", 5).with(|record| record.owes_cover = true);
+    added.command(ENGAGE, "all", NOW).request(Some("stop".into()), None, NOW, refused("KILLED"))
+}
+
+#[test]
+fn refused_cancel_needs_stand_in() {
+    let due = NOW + NOTICE_MS;
+    owed().status(due - 1, "stop_lost", "").has(&[]);
+    owed().status(due, "stop_lost", "").has(&[Harm::CoverWithheld]);
+    owed().order("stand-in", "trend", -5, due, NEVER).status(due, "", "").has(&[]);
+
+    owed().command(Act::Halt, "all", NOW).status(due, "", "").has(&[]);
+    owed().command(Act::Halt, "strategy:swing", NOW).status(due, "", "").has(&[Harm::CoverWithheld]);
+
+    let after_outage = |ms| owed().with(|record| record.outages.push(NOW..due)).status(due + ms, "", "");
+    after_outage(AFTER_OUTAGE_MS - 1).has(&[]);
+    after_outage(AFTER_OUTAGE_MS).has(&[Harm::CoverWithheld]);
+}
+
+#[test]
+fn stand_in_needs_cause_and_position() {
+    let stand_in = |story: Story| story.order("stand-in", "trend", -5, NOW + 1, NEVER);
+
+    // On Spot the stop could also be one that a flatten has put back.
+    let added = || protected().bot_trades("trend", 5).with(|record| record.is_futures = true);
+    stand_in(added()).has(&[Harm::LateOrder]);
+    stand_in(added().command(ENGAGE, "all", 500)).has(&[]);
+
+    let sold = || {
+        let exit = Answer::Accepted("exit".into());
+        stand_in(owed()).asks(Purpose::Exit, 29_000, exit).trade("exit", "trend", -15, 30_000)
+    };
+    sold().status(30_000 + NOTICE_MS - 1, "", "").has(&[]);
+    sold().status(30_000 + NOTICE_MS, "", "").has(&[Harm::StandInLeft]);
+}
+
+#[test]
+fn breaker_ends_soon_after_outage() {
+    let exit = |at_ms| {
+        let story =
+            protected().with(|record| record.owes_cover = true).with(|record| record.outages.push(0..NOW));
+        story.asks(Purpose::Exit, at_ms, refused("BREAKER_OPEN"))
+    };
+    exit(NOW + AFTER_OUTAGE_MS - 1).has(&[]);
+    exit(NOW + AFTER_OUTAGE_MS).has(&[Harm::OrderHeldBack]);
+    exit(NOW + AFTER_OUTAGE_MS).command(Act::Restrict(Control::Breaker), "venue:sim", NOW).has(&[]);
+}
+
+#[test]
+fn stop_cancels_entries_but_no_stop() {
+    let stopped = || protected().command(Act::StopEntries, "all", NOW - 1);
+    let bid = stopped().order("bid", "trend", 5, 3_000, NOW).asks(
+        Purpose::Entry,
+        2_900,
+        Answer::Accepted("bid".into()),
+    );
+
+    bid.with(|record| record.orders.last_mut().unwrap().is_canceled = true).has(&[]);
+    stopped().stop_is_canceled().has(&[Harm::StopCanceled, Harm::LateCancel]);
 }

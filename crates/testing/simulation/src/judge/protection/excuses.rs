@@ -107,6 +107,11 @@ impl Excuse {
             applies: pending_cancel,
         },
         Self { name: "the desk cancels the entries of a bot without its lease", applies: lost_lease },
+        Self { name: "`tenure stop` cancels the entries", applies: stopped_entry },
+        // Never worse off than alone.
+        Self { name: "an operator has tripped the breaker, or changed the desk", applies: operator_acts },
+        Self { name: "an unknown outcome adds the time of its proof", applies: awaits_proof },
+        Self { name: "an operator's command or a restore admits no stand-in stop", applies: no_stand_in },
     ];
 
     /// Returns the first excuse that applies to a finding.
@@ -333,7 +338,7 @@ fn lost_with_log(record: &Record, finding: &Finding<'_>) -> Option<bool> {
 /// missed the exchange's answer then, or another leader has subscribed since.
 fn silence_in_outage(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let time = finding.order?.placed_ms.saturating_sub(NOTICE_MS)..finding.at_ms;
-    let has_outage = record.outages.iter().any(|outage| outage.start < time.end && time.start < outage.end);
+    let has_outage = record.has_outage_in(time.clone());
     let is_restored = record.restored_ms.is_some_and(|at_ms| time.contains(&at_ms));
     Some(finding.harm == Harm::SilentStreamUnreported && (has_outage || is_restored))
 }
@@ -377,14 +382,23 @@ fn stop_put_back(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     )
 }
 
-/// Excuses a stop that the cluster placed for a bare position, if a request of its bot about a stop or an
-/// exit has failed since the position was opened.
+/// Excuses a stop that the cluster placed for a bare position. Since the position was opened, a request of
+/// its bot about a stop or an exit must have failed, or an entry must have been filled during an obstacle.
 fn stand_in(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let stop = finding.order.filter(|order| order.is_stop)?;
-    let is_flat_after = |at_ms: &u64| record.position(&stop.strategy, *at_ms).abs() <= record.dust;
-    let earlier_trades =
-        record.trades.iter().map(|trade| trade.at_ms).filter(|at_ms| *at_ms < stop.placed_ms);
-    let flat_ms = earlier_trades.filter(is_flat_after).max().unwrap_or_default();
+    let flat_ms = record.flat_ms(&stop.strategy, stop.placed_ms);
+
+    // The cluster can learn of a fill later than the exchange has made it.
+    let was_obstructed = record.trades.iter().any(|trade| {
+        let is_entry = trade.strategy == stop.strategy && trade.quantity * stop.quantity < Decimal::ZERO;
+        let time = trade.at_ms.saturating_sub(RECOVERY_MS)..stop.placed_ms;
+        let has_control = [trade.at_ms, stop.placed_ms].into_iter().any(|at_ms| {
+            record.in_force(&stop.strategy, at_ms).any(|command| command.act.control().is_some())
+        });
+        is_entry
+            && (flat_ms..stop.placed_ms).contains(&trade.at_ms)
+            && (has_control || record.has_outage_in(time))
+    });
 
     let was_refused = record.requests.iter().any(|request| {
         let is_entry = matches!(request.places, Some((Purpose::Entry, _)));
@@ -392,7 +406,18 @@ fn stand_in(record: &Record, finding: &Finding<'_>) -> Option<bool> {
         let has_failed = record.has_failed(request) || request.answer == Answer::Unknown;
         request.strategy == stop.strategy && !is_entry && is_in_time && has_failed
     });
-    Some(finding.harm == Harm::LateOrder && was_refused && record.is_bare(&stop.strategy, stop.placed_ms - 1))
+
+    // A stop with an unconfirmed cancel can go at any moment. A second futures stop cannot sell too much.
+    let has_doubtful_stop = record.stops().any(|other| {
+        let is_open = (other.placed_ms..other.closed_ms).contains(&stop.placed_ms);
+        let is_canceled = record.cancel_by_bot(other).is_some_and(|cancel| cancel.sent_ms < stop.placed_ms);
+        other.strategy == stop.strategy && is_open && is_canceled
+    });
+
+    let lacks_stop =
+        record.is_bare(&stop.strategy, stop.placed_ms - 1) || (record.is_futures && has_doubtful_stop);
+    let is_owed = (was_refused || was_obstructed) && lacks_stop;
+    Some(finding.harm == Harm::LateOrder && is_owed)
 }
 
 /// Excuses the cancel of a stop that the cluster had placed, if that left no position bare.
@@ -443,4 +468,80 @@ fn lost_lease(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let is_held =
         leases.any(|(_, time)| (time.start + IN_FLIGHT_MS..time.end - IN_FLIGHT_MS).contains(&finding.at_ms));
     Some(finding.harm == Harm::LateCancel && !is_held)
+}
+
+/// Excuses the cancel of an order that `tenure stop` has covered, if it left no position bare. Only an outage
+/// can delay it beyond the end of the command.
+fn stopped_entry(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let order = finding.order?;
+    let is_delayed = record.has_outage_in(order.closed_ms.saturating_sub(RECOVERY_MS)..order.closed_ms);
+
+    let was_covered = record.commands.iter().any(|command| {
+        let taken_back_ms = record.taken_back_ms(command);
+        let is_while_open =
+            command.sent_ms < order.closed_ms && order.placed_ms < taken_back_ms + IN_FLIGHT_MS;
+        let is_in_time = is_delayed || order.closed_ms < taken_back_ms + IN_FLIGHT_MS;
+        command.act == Act::StopEntries
+            && record.is_in_scope(command, &order.strategy)
+            && is_while_open
+            && is_in_time
+    });
+    Some(finding.harm == Harm::LateCancel && was_covered && record.bare_after(order).is_none())
+}
+
+/// Returns the commands that have acted on the strategy of a finding within the last [`NOTICE_MS`].
+fn recent_commands<'a>(record: &'a Record, finding: &'a Finding<'_>) -> impl Iterator<Item = &'a Command> {
+    record.commands.iter().filter(|command| {
+        let time = command.sent_ms..record.taken_back_ms(command) + NOTICE_MS;
+        record.is_in_scope(command, &finding.subject) && time.contains(&finding.at_ms)
+    })
+}
+
+/// Excuses a refusal while an operator holds the breaker open, or while the cluster reads the account anew
+/// for a changed desk or after a restore.
+fn operator_acts(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let is_recent = |at_ms: u64| (at_ms..at_ms + RECOVERY_MS).contains(&finding.at_ms);
+    let is_tripped = recent_commands(record, finding).any(|it| it.act == Act::Restrict(Control::Breaker));
+    let is_changed = record.commands.iter().any(|it| it.act == Act::ChangeDesk && is_recent(it.sent_ms));
+    let is_restored = record.restored_ms.is_some_and(is_recent);
+
+    let is_delay = matches!(finding.harm, Harm::OrderHeldBack | Harm::CoverWithheld);
+    Some(is_delay && (is_tripped || is_changed || is_restored))
+}
+
+/// Excuses a delay while `status` has shown an order with an unknown outcome, within [`RECOVERY_MS`] of the
+/// outage that has caused it.
+fn awaits_proof(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let since = |ms: u64| finding.at_ms.saturating_sub(ms)..finding.at_ms + IN_FLIGHT_MS;
+    let is_unknown = record.statuses_in(since(NOTICE_MS)).any(|status| status.shows(&["orders_unresolved"]));
+
+    let is_delay = matches!(finding.harm, Harm::OrderHeldBack | Harm::CoverWithheld | Harm::StandInLeft);
+    Some(is_delay && is_unknown && record.has_outage_in(since(RECOVERY_MS)))
+}
+
+/// Excuses a bare position for which no stand-in may be placed: under `halted`, a flatten or a mass cancel
+/// that cancels stops, after `--force` or an acknowledgement, and after a restore.
+fn no_stand_in(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let time = finding.request?.sent_ms..finding.at_ms;
+    let flat_ms = record.flat_ms(&finding.subject, time.start);
+
+    let is_forbidden = record.commands.iter().any(|command| {
+        let taken_back_ms = record.taken_back_ms(command);
+        let still_holds = match command.act {
+            Act::Halt => taken_back_ms + NOTICE_MS > time.end,
+            Act::Flatten => taken_back_ms > time.start,
+            Act::MassCancel { keeps_stops: false } => !record.is_futures && taken_back_ms > time.start,
+            Act::ForceCancel(_) | Act::AcknowledgeLostStop => command.sent_ms > flat_ms,
+            _ => false,
+        };
+        still_holds && command.sent_ms < time.end && record.is_in_scope(command, &finding.subject)
+    });
+
+    // The switch of a restore holds until the next release of all.
+    let is_restored = record.restored_ms.is_some_and(|restored_ms| {
+        let is_release = |it: &&Command| it.act == Act::Release(Control::KillSwitch) && it.scope == "all";
+        let mut releases = record.commands.iter().filter(is_release);
+        restored_ms < time.end && !releases.any(|it| (restored_ms..time.start).contains(&it.confirmed_ms))
+    });
+    Some(finding.harm == Harm::CoverWithheld && (is_forbidden || is_restored))
 }

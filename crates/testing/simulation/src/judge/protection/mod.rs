@@ -1,11 +1,12 @@
-//! Judge of the four outcomes of `docs/protection.md`: no harm, no silence, success means done, and the last
-//! decision wins.
+//! Judge of the five outcomes of `docs/protection.md`: no harm, no silence, success means done, the last
+//! decision wins, and never worse off than alone.
 //!
 //! It sees only the [`record`], and must never use a formula of the cluster: a checker that mirrors the rules
-//! passes when the rules are wrong. `harm`, `silence`, `success` and `decision` each report everything that
-//! looks like a breach of their outcome. [`Excuse::ALL`] is the one list of exceptions. [`reached`] lists the
-//! rare situations that a run has met.
+//! passes when the rules are wrong. `harm`, `silence`, `success`, `decision` and `alone` each report
+//! everything that looks like a breach of their outcome. [`Excuse::ALL`] is the one list of exceptions.
+//! [`reached`] lists the rare situations that a run has met.
 
+mod alone;
 mod decision;
 mod excuses;
 mod harm;
@@ -34,6 +35,9 @@ pub const IN_FLIGHT_MS: u64 = 2_000;
 /// put its stop back.
 pub const RECOVERY_MS: u64 = 30_000;
 
+/// Time after an outage within which a stop or an exit must reach the exchange.
+pub const AFTER_OUTAGE_MS: u64 = 15_000;
+
 /// Kind of breach.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Harm {
@@ -52,6 +56,9 @@ pub enum Harm {
     ControlReturned,
     LateCancel,
     LateOrder,
+    OrderHeldBack,
+    CoverWithheld,
+    StandInLeft,
 }
 
 /// Cause of a refusal.
@@ -81,8 +88,8 @@ pub struct Finding<'a> {
 
 /// Returns all findings in the order of time. One without an excuse is a violation.
 pub fn examine(record: &Record) -> Vec<(Finding<'_>, Option<&'static Excuse>)> {
-    let mut findings =
-        [harm::find(record), silence::find(record), success::find(record), decision::find(record)].concat();
+    let outcomes = [harm::find, silence::find, success::find, decision::find, alone::find];
+    let mut findings = outcomes.map(|find| find(record)).concat();
     findings.sort_by_key(|finding| finding.at_ms);
 
     let excuses: Vec<_> = findings.iter().map(|finding| Excuse::of(record, finding)).collect();
@@ -134,6 +141,13 @@ impl fmt::Display for Harm {
             Self::ControlReturned => "late command: a released control is in force again",
             Self::LateCancel => "late command: the cluster canceled an order without a command in force",
             Self::LateOrder => "late command: the cluster sent an order without a flatten in force",
+            Self::OrderHeldBack => {
+                "worse than alone: the cluster refused a stop or an exit without an outage"
+            }
+            Self::CoverWithheld => {
+                "worse than alone: a part of a position has no stop after a refused cancel"
+            }
+            Self::StandInLeft => "worse than alone: a stop of the cluster has outlived its position",
         })
     }
 }

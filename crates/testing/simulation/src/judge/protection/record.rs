@@ -18,6 +18,8 @@ pub const WHOLE_POSITION: Decimal = Decimal::from_parts(1_000_000, 0, 0, false, 
 #[derive(Clone, Debug, Default)]
 pub struct Record {
     pub is_futures: bool,
+    /// Whether the cluster's feature level promises that a bot is never worse off than alone.
+    pub owes_cover: bool,
     /// Greatest quantity that is too small for an order at some price of the run.
     pub dust: Decimal,
     /// Symbol of each strategy.
@@ -137,6 +139,10 @@ pub enum Act {
         keeps_stops: bool,
     },
     Flatten,
+    /// Sets the mode `halted`.
+    Halt,
+    /// `tenure stop`: sets a mode, and cancels the entries.
+    StopEntries,
     ChangeDesk,
     /// Cancels the order with this client order id.
     ForceCancel(String),
@@ -220,6 +226,18 @@ impl Record {
             self.stops().map(|next| next.placed_ms).chain(self.trades.iter().map(|trade| trade.at_ms));
         let end = changes.filter(|at_ms| *at_ms > start && !self.is_bare(&stop.strategy, *at_ms)).min();
         Some(start..end.unwrap_or(self.end_ms.max(start)))
+    }
+
+    /// Returns the time of the last trade before `at_ms` that has left a position flat; 0 if there is none.
+    pub(super) fn flat_ms(&self, strategy: &str, at_ms: u64) -> u64 {
+        let own = self.trades.iter().filter(|trade| trade.strategy == strategy && trade.at_ms < at_ms);
+        let is_flat_after = |at_ms: &u64| self.position(strategy, *at_ms).abs() <= self.dust;
+        own.map(|trade| trade.at_ms).filter(is_flat_after).max().unwrap_or_default()
+    }
+
+    /// Returns whether a fault has kept orders from the exchange at some time in `time`.
+    pub(super) fn has_outage_in(&self, time: Range<u64>) -> bool {
+        self.outages.iter().any(|outage| outage.start < time.end && time.start < outage.end)
     }
 
     pub(super) fn stops(&self) -> impl Iterator<Item = &Order> {
@@ -365,6 +383,7 @@ impl Act {
         match self {
             Self::Restrict(control) => Some(*control),
             Self::MassCancel { .. } | Self::Flatten => Some(Control::KillSwitch),
+            Self::Halt | Self::StopEntries => Some(Control::Mode),
             Self::Release(_)
             | Self::ChangeDesk
             | Self::ForceCancel(_)

@@ -1,6 +1,6 @@
 //! Bots with the habits of real ones. They cancel a stop before they place the next one or sell, sell what
-//! they have bought whatever the fee was, omit `reduceOnly`, retry for ever, and run away. None of them reads
-//! `status`.
+//! they have bought whatever the fee was, omit `reduceOnly`, add to their positions, retry for ever or only
+//! once, and run away. None of them reads `status`.
 
 use std::ops::Range;
 
@@ -22,6 +22,14 @@ const RUNAWAY_PAUSE_MS: Range<u64> = 20..100;
 
 /// Quantity of an entry in thousandths.
 const LOTS: Range<i64> = 250..380;
+
+/// Quantity of an addition in thousandths, and its distance from the market in basis points. Half of it is
+/// still more than dust.
+pub(super) const ADDED_LOTS: i64 = 200;
+const ADDITION_BPS: i64 = 50;
+
+/// Distance of a list's target from the market, in basis points.
+const TARGET_BPS: i64 = 200;
 
 /// Quantity of the round trip that stands for a long history. Its fee is more than a tenth of any entry.
 const HISTORY_QUANTITY: i64 = 40;
@@ -47,6 +55,11 @@ pub(super) struct Bot<'a> {
     /// Quantity of the last entry.
     entered: Decimal,
     goal: Goal,
+    /// The position for which it has last tried to place a stop.
+    sized_for: Decimal,
+    has_added: bool,
+    /// Whether a cancel has failed since then, for a bot that tries only once.
+    has_given_up: bool,
 }
 
 /// The next step of a bot, which it retries until it succeeds.
@@ -61,7 +74,16 @@ enum Goal {
 impl<'a> Bot<'a> {
     pub(super) fn new(load: &'a ProtectionLoad, habits: Habits, random: StdRng) -> Self {
         let session = Session::new(load, habits.strategy, habits.symbol, random);
-        Self { load, habits, session, entered: Decimal::ZERO, goal: Goal::PlaceStop }
+        Self {
+            load,
+            habits,
+            session,
+            entered: Decimal::ZERO,
+            goal: Goal::PlaceStop,
+            sized_for: Decimal::ZERO,
+            has_added: false,
+            has_given_up: false,
+        }
     }
 
     /// Opens the position and places the stop with which the bot moves in, if it does.
@@ -104,13 +126,14 @@ impl<'a> Bot<'a> {
         // the flag `closing`: those of a flatten, and a stop that the cluster has put back.
         let mut orders = self.session.open_orders().await?;
         orders.retain(|order| self.habits.repairs_stop || !order.flags.iter().any(|flag| flag == "closing"));
+        let additions = Vec::from_iter(orders.extract_if(.., |order| order.r#type() == v1::OrderType::Limit));
         if orders.iter().any(|order| order.status() != v1::OrderStatus::Open) {
             return None;
         }
 
         // Without a position, the bot clears its orders and enters anew.
         let Some(held) = self.held().await? else {
-            self.cancel_all(&orders).await?;
+            self.cancel_all(&[additions, orders].concat()).await?;
             return self.enter().await;
         };
 
@@ -120,26 +143,75 @@ impl<'a> Bot<'a> {
         }
 
         self.goal = self.next_goal(!orders.is_empty());
-        match (self.goal, &orders[..]) {
-            (Goal::Hold, _) => {}
-            (Goal::MoveStop, [stop]) if self.habits.replaces => {
-                self.session.replace_stop(stop, self.stop(held)).await?;
-                self.goal = Goal::PlaceStop;
-            }
-            (Goal::PlaceStop | Goal::MoveStop, _) => {
-                self.cancel_all(&orders).await?;
-                self.goal = Goal::PlaceStop;
-                self.session.place(Purpose::Stop, self.stop(held)).await?;
-            }
-            (Goal::Exit, _) => {
+        self.follow_fills(held);
+        match self.goal {
+            Goal::Hold => self.add().await?,
+            Goal::PlaceStop | Goal::MoveStop => self.renew_stop(&orders, held).await?,
+            Goal::Exit => {
                 orders.retain(|order| !expires_with_position(order));
-                self.cancel_all(&orders).await?;
+                self.cancel_all(&[additions, orders].concat()).await?;
                 let mut exit = self.session.market_order(Purpose::Exit, -held);
                 exit.reduce_only &= !self.habits.omits_reduce_only;
                 self.session.place(Purpose::Exit, exit).await?;
             }
         }
         Some(())
+    }
+
+    /// Changes the goal if an addition was filled, because the stop must then grow.
+    fn follow_fills(&mut self, held: Decimal) {
+        if self.has_added && (held - self.sized_for).abs() > DUST && self.goal != Goal::Exit {
+            self.goal = Goal::MoveStop;
+        } else if self.has_given_up && self.goal == Goal::MoveStop {
+            self.goal = Goal::Hold;
+        }
+    }
+
+    /// Puts a stop for the whole position in the place of its present ones.
+    async fn renew_stop(&mut self, stops: &[v1::Order], held: Decimal) -> Option<()> {
+        self.sized_for = held;
+        self.has_given_up = self.habits.cancels_once;
+
+        let is_replacement = self.habits.replaces && self.goal == Goal::MoveStop && stops.len() == 1;
+        if is_replacement {
+            self.session.replace_stop(&stops[0], self.stop(held)).await?;
+        } else {
+            self.cancel_all(stops).await?;
+        }
+
+        self.has_given_up = false;
+        self.goal = Goal::PlaceStop;
+        if is_replacement { Some(()) } else { self.place_stop(held).await }
+    }
+
+    async fn place_stop(&mut self, held: Decimal) -> Option<()> {
+        self.sized_for = held;
+        let stop = self.stop(held);
+        if self.habits.uses_lists {
+            self.session.place_list(stop, self.price_against(held, -TARGET_BPS)).await.map(drop)
+        } else {
+            self.session.place(Purpose::Stop, stop).await.map(drop)
+        }
+    }
+
+    /// Places one resting order for each position, if that is its habit.
+    async fn add(&mut self) -> Option<()> {
+        if !self.habits.adds || std::mem::replace(&mut self.has_added, true) {
+            return Some(());
+        }
+
+        let quantity = self.entry_quantity(ADDED_LOTS);
+        let mut addition = self.session.market_order(Purpose::Entry, quantity);
+        addition.set_type(v1::OrderType::Limit);
+        addition.set_time_in_force(v1::TimeInForce::Gtc);
+        addition.price = Some(self.price_against(quantity, ADDITION_BPS));
+        self.session.place(Purpose::Entry, addition).await.map(drop)
+    }
+
+    /// Returns the price at which a position would have lost this many basis points from the market.
+    fn price_against(&self, held: Decimal, bps: i64) -> String {
+        let direction = if held.is_sign_positive() { -1 } else { 1 };
+        (*self.load.price.lock() * Decimal::new(10_000 + direction * bps, 4)).round_dp(2).to_string()
     }
 
     /// Draws the next goal. An exit, once chosen, is kept; so is a move while the stop still exists.
@@ -173,12 +245,13 @@ impl<'a> Bot<'a> {
 
         self.goal = Goal::PlaceStop;
         self.entered = Decimal::ZERO;
+        (self.has_added, self.has_given_up) = (false, false);
         self.session.place(Purpose::Entry, self.session.market_order(Purpose::Entry, quantity)).await?;
         self.entered = quantity;
 
         pause(&mut self.session.nodes.random, FILL_PAUSE_MS).await;
         let held = self.held().await??;
-        self.session.place(Purpose::Stop, self.stop(held)).await.map(drop)
+        self.place_stop(held).await
     }
 
     fn entry_quantity(&self, lots: i64) -> Decimal {
@@ -194,9 +267,7 @@ impl<'a> Bot<'a> {
 
     /// Returns a stop for the whole of `held`. Only an activation price is on the winning side of the market.
     fn stop(&self, held: Decimal) -> v1::NewOrder {
-        let market = *self.load.price.lock();
-        let direction = if held.is_sign_positive() { -1 } else { 1 };
-        let price = |bps: i64| (market * Decimal::new(10_000 + direction * bps, 4)).round_dp(2).to_string();
+        let price = |bps: i64| self.price_against(held, bps);
 
         let mut stop = self.session.market_order(Purpose::Stop, -held);
         stop.set_type(v1::OrderType::StopLoss);

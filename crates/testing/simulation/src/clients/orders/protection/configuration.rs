@@ -54,7 +54,12 @@ fn of_setup(load: &ProtectionLoad) -> v1::Configuration {
         Market::Hedge => Some(settings("hedge")),
     };
 
-    let symbols = Vec::from_iter(protected_symbols(load.plan.market).into_iter().map(with_take_profit));
+    // The target of a list is a `LIMIT_MAKER` order.
+    let mut symbols = Vec::from_iter(protected_symbols(load.plan.market).into_iter().map(with_take_profit));
+    if load.plan.bots.iter().any(|bot| bot.uses_lists) {
+        symbols.iter_mut().for_each(|symbol| symbol.push_order_types(v1::OrderType::LimitMaker));
+    }
+
     let bots = Vec::from_iter(load.plan.bots.iter().map(|bot| bot.strategy).chain([QUOTER]));
     setup::first_desk(VENUE, &symbols, IDENTITY.account, futures.as_deref(), &bots)
         .expect("the names are valid")

@@ -10,6 +10,7 @@ use rust_decimal::Decimal;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
+use super::bot::ADDED_LOTS;
 use super::{ProtectionLoad, now_ms, pause, reads};
 use crate::clients::orders::exchange::{control, ledger};
 use crate::exchange::protected_symbols;
@@ -24,6 +25,9 @@ const HOLDINGS: &str = "100";
 /// reach a stop.
 const MOVE_PAUSE_MS: Range<u64> = 4_000..12_000;
 const MOVE_BPS: i64 = 120;
+
+/// Pause between two partial fills of the bots' additions.
+const FILL_PAUSE: Duration = Duration::from_secs(7);
 
 /// Size of a gap in basis points: beyond the limit of every stop.
 const GAP_BPS: i64 = 700;
@@ -49,7 +53,23 @@ pub(super) async fn work(load: &ProtectionLoad, mut random: StdRng) {
             move_price(load, random.random_range(-MOVE_BPS..=MOVE_BPS)).await;
         }
     };
-    tokio::join!(join_all(disturbances), moves);
+    tokio::join!(join_all(disturbances), moves, fill_additions(load));
+}
+
+/// Fills half of each resting addition now and then, whatever the cluster allows at that time.
+async fn fill_additions(load: &ProtectionLoad) {
+    while load.plan.bots.iter().any(|bot| bot.adds) {
+        sleep(FILL_PAUSE).await;
+
+        let orders = reads::orders(load, &ledger().await);
+        let resting = orders.iter().filter(|(_, order)| !order.is_stop && order.closed_ms == NEVER);
+        for (symbol, order) in resting.filter(|(symbol, _)| symbol != Protection::SYMBOLS[2]) {
+            let quantity = Decimal::new(ADDED_LOTS / 2, 3).to_string();
+            let fill = json!({"product": product(load), "account": IDENTITY.account, "symbol": symbol,
+                              "client_order_id": order.id, "quantity": quantity});
+            post("/fill", &fill).await;
+        }
+    }
 }
 
 /// Runs a disturbance to its end, if it is one of the exchange.

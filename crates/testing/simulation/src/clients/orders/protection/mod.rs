@@ -79,6 +79,7 @@ impl ProtectionLoad {
         let record = Record {
             is_futures: plan.market != Market::Spot,
             dust: DUST,
+            owes_cover: plan.level >= domain::level::STAND_IN_STOPS.0,
             symbols: symbols.map(|(strategy, symbol)| (strategy.into(), symbol.into())).collect(),
             outages: times(is_outage),
             stalls: times(can_stall_cluster),

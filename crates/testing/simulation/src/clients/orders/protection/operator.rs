@@ -10,6 +10,7 @@ use rand::seq::IndexedRandom;
 use wire::switch::{Scope, scope_of};
 use wire::v1;
 use wire::v1::TradingMode;
+use wire::v1::config_service_client::ConfigServiceClient;
 use wire::v1::order_service_client::OrderServiceClient;
 
 use super::configuration::{configuration, symbol_limits};
@@ -122,6 +123,7 @@ impl<'a> Operator<'a> {
             Intervention::MassCancel => self.cancel_all(Act::MassCancel { keeps_stops: false }, &scope).await,
             Intervention::KeepStops => self.cancel_all(Act::MassCancel { keeps_stops: true }, &scope).await,
             Intervention::Flatten => self.cancel_all(Act::Flatten, &scope).await,
+            Intervention::ReduceOnly if self.load.plan.uses_stop => _ = self.stop_entries(&scope).await,
             Intervention::ReduceOnly => _ = self.set_mode(TradingMode::ReduceOnly, &scope).await,
             Intervention::CancelOnly => _ = self.set_mode(TradingMode::CancelOnly, &scope).await,
             Intervention::Halt => _ = self.set_mode(TradingMode::Halted, &scope).await,
@@ -214,9 +216,21 @@ impl<'a> Operator<'a> {
     }
 
     async fn set_mode(&mut self, mode: TradingMode, scope: &str) -> Result<(), Answer> {
-        let act = if mode == TradingMode::Normal { Act::Release } else { Act::Restrict };
+        let act = match mode {
+            TradingMode::Normal => Act::Release(Control::Mode),
+            TradingMode::Halted => Act::Halt,
+            _ => Act::Restrict(Control::Mode),
+        };
         let ask = commands::set_mode(subject(scope), mode, self.nodes.request_id());
-        self.command(act(Control::Mode), scope, ask).await.map(drop)
+        self.command(act, scope, ask).await.map(drop)
+    }
+
+    async fn stop_entries(&mut self, scope: &str) -> Result<(), Answer> {
+        let (subject, request_id) = (Some(subject(scope)), self.nodes.request_id().into());
+        let request = v1::StopRequest { subject, reason: reason(), request_id, ..Default::default() };
+
+        let ask = async |node| ConfigServiceClient::new(node).stop(request.clone()).await;
+        self.command(Act::StopEntries, scope, ask).await.map(drop)
     }
 
     async fn set_breaker(&mut self, forced_open: bool) -> Result<(), Answer> {

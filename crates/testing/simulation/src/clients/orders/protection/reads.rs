@@ -63,14 +63,17 @@ pub(super) async fn diagnose(nodes: &mut Endpoints<'_>) -> Option<v1::Diagnosis>
     nodes.hedged(ask).await.ok()?.diagnosis
 }
 
-/// Returns the orders in a symbol that the cluster does not show as closed.
+/// Returns the orders in a symbol that the cluster does not show as closed. The stop of a list stands for its
+/// target.
 pub(super) async fn open_orders(nodes: &mut Endpoints<'_>, symbol: &str) -> Option<Vec<v1::Order>> {
     use v1::OrderStatus::{Intent, Open, PartiallyFilled, PendingCancel, SubmitUnknown, Submitting};
 
     let statuses =
         [Intent, Submitting, SubmitUnknown, Open, PartiallyFilled, PendingCancel].map(Into::into).to_vec();
     let request = v1::ListOrdersRequest { symbol: symbol.into(), statuses, ..Default::default() };
-    Some(nodes.hedged(reads::orders(request)).await.ok()?.orders)
+    let mut orders = nodes.hedged(reads::orders(request)).await.ok()?.orders;
+    orders.retain(|order| order.r#type() != v1::OrderType::LimitMaker);
+    Some(orders)
 }
 
 /// Returns the client order id that an order has at the exchange, also if it was placed by hand.
@@ -139,7 +142,8 @@ pub(super) fn orders(load: &ProtectionLoad, ledger: &Value) -> Vec<(String, Orde
     let market = market(load, ledger);
     let mut orders = Vec::new();
 
-    for row in rows(&market["orders"]) {
+    // The stop of a list stands for its target.
+    for row in rows(&market["orders"]).filter(|row| row["type"] != "LIMIT_MAKER") {
         let is_stop = text(&row["type"]).starts_with("STOP_LOSS");
         let order = Order {
             id: text(&row["clientOrderId"]),
@@ -214,8 +218,12 @@ fn trades(market: &Value, order: &Order) -> Vec<Trade> {
     let Some(row) = rows(&market["orders"]).find(|row| row["clientOrderId"] == order.id) else {
         return Vec::new();
     };
-    let trades = rows(&market["trades"])
-        .filter(|trade| trade["orderId"] == row["orderId"] && trade["symbol"] == row["symbol"]);
+
+    // An order outside a list has the list id -1.
+    let is_in_list = row["orderListId"].as_i64().is_some_and(|id| id >= 0);
+    let id = if is_in_list { "orderListId" } else { "orderId" };
+    let trades =
+        rows(&market["trades"]).filter(|trade| trade[id] == row[id] && trade["symbol"] == row["symbol"]);
 
     let trade = |trade: &Value| {
         let mut quantity = number(&text(&trade["qty"]));

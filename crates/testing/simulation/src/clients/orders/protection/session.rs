@@ -156,6 +156,24 @@ impl<'a> Session<'a> {
         self.finish(index, response.map(|response| response.order))
     }
 
+    /// Submits an OCO list. Returns its stop, which stands for the list in the record.
+    pub(super) async fn place_list(&mut self, stop: v1::NewOrder, target_price: String) -> Option<v1::Order> {
+        let index = self.begin(None, Some((Purpose::Stop, &stop)));
+        let target = v1::OcoTarget {
+            key: format!("{}-target", stop.key),
+            r#type: v1::OrderType::LimitMaker.into(),
+            price: Some(target_price),
+            ..Default::default()
+        };
+
+        let request_id = self.nodes.request_id().into();
+        let request =
+            v1::OcoRequest { stop: Some(stop), target: Some(target), request_id, ..Default::default() };
+        let ask = async |node| OrderServiceClient::new(node).submit_oco(request.clone()).await;
+        let response = self.nodes.hedged(ask).await;
+        self.finish(index, response.map(|response| response.stop))
+    }
+
     pub(super) async fn replace_stop(&mut self, old: &v1::Order, new: v1::NewOrder) -> Option<v1::Order> {
         let index = self.begin(Some(old), Some((Purpose::Stop, &new)));
         let request = v1::ReplaceRequest {
