@@ -63,6 +63,9 @@ pub struct VenueSim {
     /// Run without a market maker, so that nobody quotes.
     #[arg(long)]
     no_quotes: bool,
+    /// Quote around a price that only the control API moves.
+    #[arg(long, conflicts_with = "no_quotes")]
+    no_random_walk: bool,
     /// Keep orders, trades, balances and ids in this directory across restarts. Default: start empty each
     /// time.
     #[arg(long, value_name = "DIR")]
@@ -74,11 +77,13 @@ pub struct VenueSim {
 
 impl VenueSim {
     fn options(&self) -> Result<Options> {
+        let quoting =
+            if self.no_random_walk { Quoting { step: 0, ..Quoting::default() } } else { Quoting::default() };
         let mut options = Options {
             seed: self.seed,
             accounts: identity::accounts(self.accounts.into()),
             round_trip_ms: self.round_trip_ms,
-            quoting: (!self.no_quotes).then(Quoting::default),
+            quoting: (!self.no_quotes).then_some(quoting),
             test_network: self.test_network,
             futures_accounts: self.futures_accounts.iter().cloned().collect(),
             ..Options::default()

@@ -22,7 +22,24 @@ use crate::plan::Plan;
 /// Bytes at the end of the bot's output in which its last line is searched.
 const TAIL_BYTES: u64 = 500;
 
+/// The variables that lead to the cluster.
+pub(crate) const CLUSTER_VARIABLES: [&str; 5] = [
+    "TENURE_BASE_PORT",
+    "TENURE_ENDPOINTS",
+    "TENURE_HTTP_URLS",
+    "TENURE_REDIS_ADDRESSES",
+    "TENURE_SENTINELS",
+];
+
 type Variables = BTreeMap<&'static str, String>;
+
+/// How a copy or the twin is started. Its texts can contain variables.
+pub(crate) struct Start<'a> {
+    /// The name of its home directory, and of its log.
+    pub name: &'a str,
+    pub command: &'a [String],
+    pub environment: &'a BTreeMap<String, String>,
+}
 
 /// Returns the variables with the addresses of the relays and the key of the account `sim`.
 pub(crate) fn variables(base_port: u16, copy: u16, directory: &Path) -> Variables {
@@ -47,8 +64,19 @@ pub(crate) fn variables(base_port: u16, copy: u16, directory: &Path) -> Variable
     variables
 }
 
+/// Checks the names of an environment, and that each variable in it and in a command is known.
+pub(crate) fn check_texts(command: &[String], environment: &BTreeMap<String, String>) -> Result<(), String> {
+    if let Some(name) = environment.keys().find(|name| name.is_empty() || name.contains(['=', '\0'])) {
+        return Err(format!("environment: {name:?} is not the name of a variable"));
+    }
+
+    // The values do not matter here.
+    let variables = variables(0, 1, Path::new("/"));
+    command.iter().chain(environment.values()).try_for_each(|text| expand(text, &variables).map(drop))
+}
+
 /// Replaces each `${TENURE_…}` by its value. Other text stays as it is, for a shell.
-pub(crate) fn expand(text: &str, variables: &Variables) -> Result<String, String> {
+fn expand(text: &str, variables: &Variables) -> Result<String, String> {
     let mut expanded = text.to_owned();
     for (name, value) in variables {
         expanded = expanded.replace(&format!("${{{name}}}"), value);
@@ -73,12 +101,11 @@ pub(crate) struct BotCopy {
 
 impl BotCopy {
     /// Prepares a copy with a home directory of its own below `logs`.
-    pub(crate) fn new(plan: &Plan, number: u16, base_port: u16, logs: &Path) -> Result<BotCopy> {
-        let variables = variables(base_port, number, &std::path::absolute(&plan.directory)?);
-        let expand = |text: &String| expand(text, &variables).map_err(anyhow::Error::msg);
+    pub(crate) fn new(plan: &Plan, start: &Start<'_>, variables: &Variables, logs: &Path) -> Result<BotCopy> {
+        let expand = |text: &String| expand(text, variables).map_err(anyhow::Error::msg);
 
-        let home = logs.join(format!("bot{number}"));
-        let log = logs.join(format!("bot{number}.log"));
+        let home = logs.join(start.name);
+        let log = logs.join(format!("{}.log", start.name));
         std::fs::create_dir(&home)?;
         let output = File::options().create(true).append(true).open(&log)?;
 
@@ -86,13 +113,13 @@ impl BotCopy {
         let mut command = Command::new(&program);
         command.args(["experiment", "keeper", "--"]);
         command.current_dir(if plan.bot.own_directories { &home } else { &plan.directory });
-        command.args(plan.bot.command.iter().map(expand).collect::<Result<Vec<_>>>()?);
+        command.args(start.command.iter().map(expand).collect::<Result<Vec<_>>>()?);
 
         // Only `PATH` is inherited, so that no endpoint, token or key of the caller reaches the bot.
-        command.env_clear().envs(&variables).env("PATH", search_path(&program)?).env("HOME", home);
+        command.env_clear().envs(variables).env("PATH", search_path(&program)?).env("HOME", home);
         // Python would lose its buffered output when it is killed.
         command.env("LANG", "C.UTF-8").env("PYTHONUNBUFFERED", "1");
-        for (name, value) in &plan.bot.environment {
+        for (name, value) in start.environment {
             command.env(name, expand(value)?);
         }
 
@@ -123,7 +150,9 @@ impl BotCopy {
         let mut tail = Vec::new();
         log.read_to_end(&mut tail)?;
         let tail = String::from_utf8_lossy(&tail);
-        let last = tail.trim_end().lines().last().unwrap_or("no output");
+
+        // A failure of `tenure` ends with an indented hint, which does not say what has happened.
+        let last = tail.trim_end().lines().rfind(|line| !line.starts_with("  next: ")).unwrap_or("no output");
         Ok(Some(format!("exited with code {}: {last}", status.code().unwrap_or(-1))))
     }
 

@@ -11,9 +11,11 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use venue_sim::Options;
-use venue_sim::identity::ACCOUNT;
+use venue_sim::engine::Symbol;
+use venue_sim::identity::{ACCOUNT, HEDGE};
 use venue_sim::memory::Memory;
 
+use crate::desk::{Desk, SYMBOLS_MAX};
 use crate::fault::Control;
 
 /// Timeout of a request to the exchange, which is never frozen.
@@ -25,6 +27,7 @@ const ON_ORDER: [&str; 3] = ["/fill", "/amend", "/expire"];
 /// The fields of `GET /ledger` that the measurements need.
 #[derive(Default, Deserialize)]
 pub(crate) struct Ledger {
+    pub now_ms: i64,
     pub requests: Vec<Request>,
     pub requests_forgotten: u64,
     #[serde(flatten)]
@@ -33,8 +36,11 @@ pub(crate) struct Ledger {
 }
 
 #[derive(Default, Deserialize)]
+#[serde(default)]
 pub(crate) struct Market {
     pub orders: Vec<Order>,
+    /// The stops of futures.
+    pub algo_orders: Vec<AlgoOrder>,
     pub trades: Vec<Trade>,
 }
 
@@ -51,18 +57,20 @@ pub(crate) struct Request {
     pub timestamp: Option<String>,
     pub receive_window: Option<String>,
     pub status: Option<u16>,
+    pub code: Option<i64>,
 }
 
 impl Request {
     /// Whether the exchange has accepted it as a new order.
     pub(crate) fn placed_order(&self) -> bool {
-        // A path that ends with `test` only validates an order.
-        self.side.is_some() && self.status == Some(200) && !self.endpoint.ends_with("test")
+        // A path that ends with `test` only validates an order, and an amendment changes one.
+        let is_amendment = self.endpoint.starts_with("PUT") || self.endpoint.ends_with("modify");
+        self.side.is_some() && self.status == Some(200) && !self.endpoint.ends_with("test") && !is_amendment
     }
 }
 
 #[derive(Default, Deserialize)]
-#[serde(rename_all = "camelCase")]
+#[serde(default, rename_all = "camelCase")]
 pub(crate) struct Order {
     pub account: String,
     pub symbol: String,
@@ -70,6 +78,31 @@ pub(crate) struct Order {
     pub client_order_id: String,
     pub status: String,
     pub executed_qty: String,
+    pub orig_qty: String,
+    pub side: String,
+    #[serde(rename = "type")]
+    pub order_type: String,
+    pub time: i64,
+    pub update_time: i64,
+    /// The time at which it has entered the book; -1 for a stop that waits for its trigger.
+    pub working_time: i64,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
+pub(crate) struct AlgoOrder {
+    pub account: String,
+    pub symbol: String,
+    pub side: String,
+    pub position_side: String,
+    pub order_type: String,
+    pub quantity: String,
+    pub close_position: bool,
+    pub algo_status: String,
+    pub create_time: i64,
+    pub update_time: i64,
+    /// 0 until it triggers.
+    pub trigger_time: i64,
 }
 
 impl Order {
@@ -79,21 +112,34 @@ impl Order {
 }
 
 #[derive(Default, Deserialize)]
+#[serde(default, rename_all = "camelCase")]
 pub(crate) struct Trade {
     pub account: String,
     pub symbol: String,
     pub qty: String,
-    #[serde(rename = "isBuyer", alias = "buyer")]
+    #[serde(alias = "buyer")]
     pub is_buyer: bool,
+    /// Empty on Spot.
+    pub position_side: String,
+    pub price: String,
+    pub commission: String,
+    pub commission_asset: Option<String>,
+    pub time: i64,
 }
 
+/// Returns the names of all symbols that the exchange of a run can have.
 pub(crate) fn symbols() -> Vec<String> {
-    Options::default().spot.symbols.into_iter().map(|symbol| symbol.name).collect()
+    Symbol::many(SYMBOLS_MAX).into_iter().map(|symbol| symbol.name).collect()
 }
 
 /// Sends the bodies of a fault to an exchange in memory, so that a wrong one is refused before the run.
-pub(crate) async fn rehearse(control: &Control) -> Result<(), String> {
-    let (exchange, serve) = Memory::new(Options::default(), Arc::new(node::host::wall_ms));
+pub(crate) async fn rehearse(control: &Control, desk: &Desk) -> Result<(), String> {
+    let mut options = Options::default();
+    options.spot.symbols = Symbol::many(desk.symbol_count());
+    options.futures.symbols = Symbol::many_futures(desk.symbol_count());
+    options.accounts.push(HEDGE);
+
+    let (exchange, serve) = Memory::new(options, Arc::new(node::host::wall_ms));
     tokio::spawn(serve);
     for (key, body) in [("body", Some(&control.body)), ("undo", control.undo.as_ref())] {
         let Some(mut body) = body.map(|body| body.0.clone()) else { continue };

@@ -1,6 +1,7 @@
 //! A `[[fault]]` of the file: its keys, and the check that they name one fault that the run can inject.
 
 use std::fmt;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use node::config::Span;
@@ -11,6 +12,13 @@ use crate::party::{Party, Target};
 
 /// Longest delay of a link. For more, cut it.
 const DELAY_MAX: Duration = Duration::from_secs(60);
+
+/// Greatest fall and rise of a `market` fault, in per cent. The exchange's prices stay between half and twice
+/// the opening ones.
+const MOVE_PERCENT: RangeInclusive<f64> = -50.0..=100.0;
+
+/// The commands that an `operator` fault can run.
+const CONTROLS: [&str; 5] = ["stop", "resume", "kill-switch", "mode", "breaker"];
 
 pub(crate) struct Fault {
     /// Time from the steady state to the fault.
@@ -27,6 +35,10 @@ pub(crate) enum Action {
     Hang(Target),
     Link([Target; 2], Impairment),
     Exchange(Control),
+    /// Moves all prices by this many per cent, in the time of the fault.
+    Market(f64),
+    /// Runs `tenure` with these arguments.
+    Operator(Vec<String>),
 }
 
 /// The effect of a fault on each direction of a link.
@@ -88,6 +100,8 @@ pub(crate) struct Written {
     delay: Option<Delay>,
     narrow: Option<Narrow>,
     exchange: Option<Control>,
+    market: Option<String>,
+    operator: Option<Vec<String>>,
 }
 
 #[derive(Deserialize)]
@@ -117,11 +131,16 @@ impl Written {
                 check_link(&narrow.between, Impairment::Narrow(narrow.bytes_per_second), copies)
             }),
             self.exchange.map(|fault| check_control(fault, self.lasts.is_some())),
+            self.market.as_deref().map(check_move),
+            self.operator.map(|arguments| check_operator(arguments, self.lasts.is_some())),
         ];
 
         let mut actions = actions.into_iter().flatten();
         let (Some(action), None) = (actions.next(), actions.next()) else {
-            return Err("set exactly one of kill, freeze, hang, cut, delay, narrow and exchange".into());
+            return Err(
+                "set exactly one of kill, freeze, hang, cut, delay, narrow, exchange, market and operator"
+                    .into(),
+            );
         };
         if self.lasts.is_some_and(|lasts| lasts.0.is_zero()) {
             return Err("`for` must be above 0s; leave it out for a fault that never ends".into());
@@ -198,6 +217,29 @@ fn check_control(control: Control, has_end: bool) -> Result<Action, String> {
     }
 }
 
+fn check_move(text: &str) -> Result<Action, String> {
+    let percent = text.strip_suffix('%').and_then(|number| number.trim().parse().ok());
+    percent.filter(|percent| MOVE_PERCENT.contains(percent)).map(Action::Market).ok_or_else(|| {
+        let (least, greatest) = MOVE_PERCENT.into_inner();
+        format!("market is {text:?}; it must be a percentage from {least}% to +{greatest}%, such as \"-20%\"")
+    })
+}
+
+fn check_operator(arguments: Vec<String>, has_end: bool) -> Result<Action, String> {
+    if arguments.first().is_none_or(|command| !CONTROLS.contains(&&**command)) {
+        return Err(format!("operator must begin with one of {}", CONTROLS.join(", ")));
+    }
+    if let Some(flag) =
+        arguments.iter().find(|it| it.starts_with("--endpoint") || it.starts_with("--context"))
+    {
+        return Err(format!("operator must not have {flag}, which could reach another cluster"));
+    }
+    if has_end {
+        return Err("operator takes no `for`; take the command back with a second fault".into());
+    }
+    Ok(Action::Operator(arguments))
+}
+
 impl fmt::Display for Action {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -212,6 +254,8 @@ impl fmt::Display for Action {
                 write!(f, "narrow to {rate} bytes/s between {one} and {other}")
             }
             Self::Exchange(control) => write!(f, "exchange {} {}", control.path, control.body.0),
+            Self::Market(percent) => write!(f, "market {percent:+}%"),
+            Self::Operator(arguments) => write!(f, "tenure {}", arguments.join(" ")),
         }
     }
 }

@@ -150,6 +150,11 @@ impl<'a> Injector<'a> {
                 self.observer.control(&control.path, named(control, number)).await?;
                 String::new()
             }
+            Action::Market(percent) => {
+                self.observer.prices.begin_move(1.0 + percent / 100.0, fault.lasts.unwrap_or_default());
+                String::new()
+            }
+            Action::Operator(arguments) => format!(": {}", testbed.operate(arguments).await?),
         };
 
         self.pending.remove(&number);
@@ -192,13 +197,16 @@ impl<'a> Injector<'a> {
             }
             Action::Hang(_) => hung.into_iter().for_each(|party| testbed.signal(party, Signal::CONT)),
             Action::Link(..) => testbed.network.repair(number),
+            Action::Market(_) | Action::Operator(_) => {}
             Action::Exchange(Control { path, undo: Some(undo), .. }) => {
                 self.observer.control(path, undo.0.clone()).await?;
             }
             // Only scripted faults end without `undo`.
             Action::Exchange(_) => {
                 let hits = hits(testbed, number).await?;
-                testbed.exchange.call("DELETE", &format!("/faults?name={}", name(number))).await?;
+                for exchange in testbed.exchanges() {
+                    exchange.call("DELETE", &format!("/faults?name={}", name(number))).await?;
+                }
                 return Ok(format!(": hits {hits}"));
             }
         }

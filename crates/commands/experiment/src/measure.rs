@@ -36,19 +36,30 @@ pub(crate) struct Check {
 }
 
 impl Check {
-    fn new(name: &str, unit: &'static str, value: Option<Decimal>, limit: Option<Decimal>) -> Check {
+    pub(crate) fn new(
+        name: &str,
+        unit: &'static str,
+        value: Option<Decimal>,
+        limit: Option<Decimal>,
+    ) -> Check {
         let passed = limit.is_none_or(|limit| value.is_some_and(|value| value <= limit));
         let [value, limit] = [value, limit].map(|figure| figure.map(|number| number.to_string()));
         Check { name: name.into(), value, limit, unit, passed, evidence: Vec::new() }
     }
 
     /// Returns a check whose value is the number of cases. `None` means that they could not be counted.
-    fn count(name: &str, cases: Option<Vec<String>>, limit: Option<u64>) -> Check {
+    pub(crate) fn count(name: &str, cases: Option<Vec<String>>, limit: Option<u64>) -> Check {
         let value = cases.as_ref().map(|cases| Decimal::from(cases.len() as u64));
         Check::new(name, "", value, limit.map(Decimal::from)).with_evidence(cases.unwrap_or_default())
     }
 
-    fn with_evidence(self, evidence: impl IntoIterator<Item = String>) -> Check {
+    /// Returns a check whose value is a time in seconds.
+    pub(crate) fn time(name: &str, seconds: Decimal, limit: Option<Time>) -> Check {
+        let limit = limit.and_then(|limit| Decimal::from(limit.0.as_millis() as u64).divided_by(1000.into()));
+        Check::new(name, "s", Some(seconds), limit)
+    }
+
+    pub(crate) fn with_evidence(self, evidence: impl IntoIterator<Item = String>) -> Check {
         Check { evidence: evidence.into_iter().take(EVIDENCE_MAX).collect(), ..self }
     }
 }
@@ -73,6 +84,8 @@ pub(crate) struct Run<'a> {
     pub steady_ms: i64,
     pub log: Option<&'a Log>,
     pub comparison: Option<&'a Comparison>,
+    /// The comparison does not know the stops of futures, so its mismatches mean nothing then.
+    pub has_futures: bool,
 }
 
 impl Run<'_> {
@@ -92,6 +105,9 @@ impl Run<'_> {
         };
         let without_lease = self.log.filter(|_| is_ledger_complete).map(|log| self.without_lease(log));
 
+        let problems = self.evidence.problems.as_ref();
+        let problems = problems.map(|all| all.iter().map(|(code, what)| format!("{code}: {what}")).collect());
+
         let mut checks = vec![
             self.longest("trading_pause", self.pauses(), limits.trading_pause_max),
             self.longest("lease_vacancy", self.vacancies(), limits.lease_vacancy_max),
@@ -109,7 +125,9 @@ impl Run<'_> {
                 limits.unknown_orders_max,
             ),
             Check::count("bot_exits", Some(bot_exits.clone()), limits.bot_exits_max),
+            Check::count("problems", problems, limits.problems_max),
         ];
+        checks.retain(|check| !(self.has_futures && check.name == "mismatches"));
 
         // A position is reported only for a symbol that has a limit or was traded.
         for symbol in exchange::symbols() {
@@ -160,12 +178,10 @@ impl Run<'_> {
         let spans = spans.into_iter().map(|(from_ms, until_ms)| (from_ms.max(self.steady_ms), until_ms));
         let longest = spans.filter(|(from, until)| until > from).max_by_key(|(from, until)| until - from);
 
-        let seconds = |ms: u64| Decimal::from(ms).divided_by(1000.into());
-        let value = seconds(longest.map_or(0, |(from, until)| until.abs_diff(from)));
-        Check::new(name, "s", value, limit.and_then(|limit| seconds(limit.0.as_millis() as u64)))
-            .with_evidence(
-                longest.map(|(from, until)| format!("from {} to {}", self.at(from), self.at(until))),
-            )
+        let ms = longest.map_or(0, |(from, until)| until.abs_diff(from));
+        Check::time(name, Decimal::from(ms).divided_by(1000.into()).unwrap_or_default(), limit).with_evidence(
+            longest.map(|(from, until)| format!("from {} to {}", self.at(from), self.at(until))),
+        )
     }
 
     /// Returns the orders that a copy placed with neither an authorisation for their window nor the lease.
@@ -267,9 +283,9 @@ fn signed_until_ms(request: &Request) -> Option<i64> {
 
 /// Returns the largest position, long or short and before fees, that an account had in a symbol.
 fn peak(market: &Market, symbol: &str) -> Decimal {
-    let mut positions: BTreeMap<&str, Decimal> = BTreeMap::new();
+    let mut positions: BTreeMap<_, Decimal> = BTreeMap::new();
     let after_trades = market.trades.iter().filter(|trade| trade.symbol == symbol).map(|trade| {
-        let position = positions.entry(&trade.account).or_default();
+        let position = positions.entry((&trade.account, &trade.position_side)).or_default();
         let quantity = decimal(&trade.qty);
         *position = position.saturating_plus(if trade.is_buyer { quantity } else { quantity.negated() });
         position.absolute()
@@ -374,7 +390,7 @@ mod tests {
 
     fn failed(evidence: &Evidence, log: &[v1::Order], limits: &str) -> Vec<String> {
         let log = Log { orders: log.to_vec(), read_ms: 10_000 };
-        let run = Run { evidence, steady_ms: 0, log: Some(&log), comparison: None };
+        let run = Run { evidence, steady_ms: 0, log: Some(&log), comparison: None, has_futures: false };
         let checks = run.checks(&toml::from_str(limits).unwrap(), true);
         checks.into_iter().filter(|check| !check.passed).map(|check| check.name).collect()
     }

@@ -1,5 +1,6 @@
-//! Collects the evidence in the background: the holders of the lease, the exchange's ledger and the nodes'
-//! count of fenced requests. Times are milliseconds since 1970 on this machine.
+//! Collects the evidence in the background: the holders of the lease, the exchange's ledger, the
+//! cluster's problems and the nodes' count of fenced requests.
+//! Times are milliseconds since 1970 on this machine.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -19,12 +20,13 @@ use wire::v1;
 use crate::exchange::{self, Exchange, Ledger};
 use crate::network::Network;
 use crate::plan::Plan;
+use crate::prices::Prices;
 use crate::testbed::Testbed;
 
 /// Pause between two reads of the lease, and least pause between two of the ledger.
 const POLL: Duration = Duration::from_millis(200);
 
-/// Pause between two reads of the nodes' metrics.
+/// Pause between two reads of the nodes' metrics and problems.
 const SCRAPE_EVERY: Duration = Duration::from_secs(1);
 
 /// Timeout of a request to a node, which may be frozen or cut off.
@@ -62,12 +64,28 @@ pub(crate) struct Evidence {
     pub fenced: BTreeMap<(u16, u32), u64>,
     pub kills: BTreeMap<u16, u32>,
     pub bot_exits: Vec<String>,
+    /// The problems of the cluster by their code, each with its first text. `None` until a node has answered.
+    pub problems: Option<BTreeMap<String, String>>,
+    /// The codes in that first answer. A throw-away cluster has problems of its own, such as no backup.
+    pub initial_problems: BTreeSet<String>,
 }
 
 impl Evidence {
     /// Returns the present tenure, if the last read confirmed it.
     pub(crate) fn holder(&self) -> Option<&Tenure> {
         self.tenures.last().filter(|_| self.vacancies.last().is_none_or(|(_, end)| end.is_some()))
+    }
+
+    fn saw_problems(&mut self, problems: Vec<v1::Problem>) {
+        let Some(seen) = &mut self.problems else {
+            self.initial_problems = problems.into_iter().map(|problem| problem.code).collect();
+            self.problems = Some(BTreeMap::new());
+            return;
+        };
+
+        for problem in problems.into_iter().filter(|problem| !self.initial_problems.contains(&problem.code)) {
+            seen.entry(problem.code).or_insert(problem.what);
+        }
     }
 
     /// Records a read of the lease. `lease` is `None` without an answer.
@@ -101,10 +119,13 @@ impl Evidence {
 
 pub(crate) struct Observer {
     pub evidence: watch::Sender<Evidence>,
+    pub prices: Prices,
+    drives_prices: bool,
     /// Held while the ledger is read or the exchange's clock changes.
     ledger_lock: Mutex<()>,
     client: Client,
     exchange: Exchange,
+    twin: Option<Exchange>,
     network: Arc<Network>,
     metrics: Vec<(u16, SocketAddr)>,
     lease: String,
@@ -116,6 +137,9 @@ impl Observer {
         let ports = &testbed.layout.ports;
         Observer {
             evidence: watch::Sender::default(),
+            prices: Prices::new(&plan.desk, testbed.exchanges()),
+            drives_prices: plan.drives_prices(),
+            twin: testbed.twin.as_ref().map(|twin| twin.exchange),
             ledger_lock: Mutex::default(),
             client: testbed.client.clone(),
             exchange: testbed.exchange,
@@ -137,6 +161,7 @@ impl Observer {
         let metrics = async {
             loop {
                 self.read_metrics().await;
+                self.read_problems().await;
                 sleep(SCRAPE_EVERY).await;
             }
         };
@@ -156,6 +181,7 @@ impl Observer {
             error = ledger => error,
             never = lease => never,
             never = metrics => never,
+            never = self.prices.drive(), if self.drives_prices => never,
         }
     }
 
@@ -194,13 +220,20 @@ impl Observer {
         Ok(())
     }
 
-    /// Posts to the exchange's control API, and records the effects that measurements must allow for.
+    /// Posts to the control API of each exchange, and records the effects that measurements must allow for.
     pub(crate) async fn control(&self, path: &str, body: serde_json::Value) -> Result<serde_json::Value> {
         let _lock = self.ledger_lock.lock().await;
         let skew_ms = body["clock_skew_ms"].as_i64();
         // The exchange's time under the old skew.
         let before_ms = wall_ms() + self.evidence.borrow().skews_ms.values().last().unwrap_or(&0);
-        let answer = self.exchange.post(path, body).await?;
+        let answer = self.exchange.post(path, body.clone()).await?;
+
+        if path == "/price" {
+            self.prices.follow(&body);
+        }
+        if let Some(twin) = self.twin {
+            twin.post(path, body).await.context("at the twin's exchange")?;
+        }
 
         // A new skew applies to the requests after the last one that has a time of the old clock.
         if let Some(skew_ms) = skew_ms {
@@ -238,6 +271,15 @@ impl Observer {
             Some(())
         };
         join_all(self.metrics.iter().map(read)).await;
+    }
+
+    async fn read_problems(&self) {
+        // One node is enough, because it asks the others.
+        let ask = async |node| Client::cluster(node).diagnose(v1::DiagnoseRequest {}).await;
+        if let Ok(Ok(answer)) = timeout(ANSWER_WITHIN, self.client.call_any(ask)).await {
+            let problems = answer.diagnosis.unwrap_or_default().problems;
+            self.evidence.send_modify(|evidence| evidence.saw_problems(problems));
+        }
     }
 
     /// Returns the leader that a quorum confirms.

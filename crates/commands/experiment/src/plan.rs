@@ -5,14 +5,17 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use anyhow::Context;
 use cli_common::failure::{Exit, Failure};
 use domain::Decimal;
+use local_cluster::{Layout, Process};
 use node::config::Span;
 use serde::Deserialize;
 use toml::Spanned;
 
+use crate::desk::Desk;
 use crate::fault::{self, Action, Fault};
-use crate::{bot, exchange};
+use crate::{bot, exchange, twin};
 
 /// Most copies of the bot.
 const COPIES_MAX: u16 = 8;
@@ -22,10 +25,11 @@ const TIME_MAX: Duration = Duration::from_secs(3600);
 
 pub(crate) struct Plan {
     pub hypothesis: String,
-    pub desk: Option<PathBuf>,
+    pub desk: Desk,
     /// Working directory of the bot.
     pub directory: PathBuf,
     pub bot: Bot,
+    pub twin: Option<twin::Settings>,
     pub steady_state: SteadyState,
     /// Time for which the run continues after the last fault has begun or ended.
     pub observe_for: Duration,
@@ -42,11 +46,11 @@ struct File {
     desk: Option<Spanned<PathBuf>>,
     observe_for: Option<Time>,
     bot: Spanned<Bot>,
+    twin: Option<Spanned<twin::Settings>>,
     #[serde(default)]
     steady_state: SteadyState,
     fault: Spanned<Vec<Spanned<fault::Written>>>,
-    #[serde(default)]
-    expect: Limits,
+    expect: Option<Spanned<Limits>>,
     abort: Option<Spanned<Limits>>,
 }
 
@@ -85,7 +89,7 @@ impl Default for SteadyState {
     }
 }
 
-/// The keys of `[expect]` and `[abort]`. `measure.rs` defines each.
+/// The keys of `[expect]` and `[abort]`. `measure.rs` and `twin/difference.rs` define them.
 #[derive(Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub(crate) struct Limits {
@@ -98,6 +102,11 @@ pub(crate) struct Limits {
     pub unknown_orders_max: Option<u64>,
     pub bot_exits_max: Option<u64>,
     pub position_max: BTreeMap<Symbol, Quantity>,
+    pub problems_max: Option<u64>,
+    pub extra_time_without_stop_max: Option<Time>,
+    pub exit_delay_max: Option<Time>,
+    pub extra_refusals_max: Option<u64>,
+    pub extra_liquidations_max: Option<u64>,
 }
 
 /// A duration of at most [`TIME_MAX`].
@@ -124,7 +133,8 @@ impl TryFrom<String> for Symbol {
 
     fn try_from(name: String) -> Result<Self, String> {
         let known = exchange::symbols();
-        let unknown = format!("unknown symbol {name:?}; the exchange has {}", known.join(" and "));
+        let unknown =
+            format!("unknown symbol {name:?}; the exchange has BTCUSDT, ETHUSDT, A0003USDT and so on");
         known.contains(&name).then_some(Self(name)).ok_or(unknown)
     }
 }
@@ -165,6 +175,7 @@ impl Plan {
             plan.bot.command = command.to_vec();
             plan.directory = ".".into();
             plan.bot.check().map_err(invalid)?;
+            plan.twin.iter().try_for_each(|twin| twin.check(&plan.bot)).map_err(invalid)?;
         }
         Ok(plan)
     }
@@ -180,28 +191,47 @@ impl Plan {
             ));
         }
         file.bot.get_ref().check().map_err(|problem| (file.bot.span(), problem))?;
-        if let Some(abort) = &file.abort
-            && abort.get_ref().mismatches_max.or(abort.get_ref().unknown_orders_max).is_some()
-        {
-            let problem =
-                "mismatches_max and unknown_orders_max are measured at the end; move them to [expect]";
-            return Err((abort.span(), problem.into()));
+        if let Some(twin) = &file.twin {
+            twin.get_ref().check(file.bot.get_ref()).map_err(|problem| (twin.span(), problem))?;
         }
 
-        let desk = file
-            .desk
-            .map(|desk| check_desk(directory.join(desk.get_ref())).map_err(|message| (desk.span(), message)));
+        let read = |path: Spanned<PathBuf>| {
+            Desk::read(directory.join(path.get_ref())).map_err(|message| (path.span(), message))
+        };
+        let desk = file.desk.map(read).transpose()?.unwrap_or_default();
+
+        if let Some(expect) = &file.expect {
+            let has_twin = file.twin.is_some();
+            expect.get_ref().check_expected(&desk, has_twin).map_err(|problem| (expect.span(), problem))?;
+        }
+        if let Some(abort) = &file.abort {
+            abort.get_ref().check_abort().map_err(|problem| (abort.span(), problem))?;
+        }
+
         Ok(Plan {
             hypothesis: file.hypothesis.into_inner().trim().to_owned(),
-            desk: desk.transpose()?,
+            faults: check_faults(file.fault, file.bot.get_ref().copies, &desk).await?,
+            desk,
             directory: directory.to_owned(),
-            faults: check_faults(file.fault, file.bot.get_ref().copies).await?,
             bot: file.bot.into_inner(),
+            twin: file.twin.map(Spanned::into_inner),
             steady_state: file.steady_state,
             observe_for: file.observe_for.map_or(Duration::from_secs(5), |time| time.0),
-            expect: file.expect,
+            expect: file.expect.map(Spanned::into_inner).unwrap_or_default(),
             abort: file.abort.map(Spanned::into_inner).unwrap_or_default(),
         })
+    }
+
+    /// Returns whether the runner makes the prices, and not the exchange.
+    pub(crate) fn drives_prices(&self) -> bool {
+        self.twin.is_some() || self.faults.iter().any(|fault| matches!(fault.action, Action::Market(_)))
+    }
+
+    /// Returns the process of an exchange for this plan, not yet started.
+    pub(crate) fn exchange(&self, layout: &Layout) -> anyhow::Result<Process> {
+        let mut flags = self.desk.exchange_flags();
+        flags.extend(self.drives_prices().then(|| "--no-random-walk".into()));
+        layout.exchange(&Vec::from_iter(flags.iter().map(String::as_str))).context("no port for the exchange")
     }
 }
 
@@ -216,43 +246,47 @@ impl Bot {
         if !(1..=COPIES_MAX).contains(&self.copies) {
             return Err(format!("bot.copies is {}; it must be 1 to {COPIES_MAX}", self.copies));
         }
-        if let Some(name) = self.environment.keys().find(|name| name.is_empty() || name.contains(['=', '\0']))
-        {
-            return Err(format!("bot.environment: {name:?} is not the name of a variable"));
-        }
-
-        // This only checks that each variable is known, so the values do not matter.
-        let variables = bot::variables(0, 1, Path::new("/"));
-        self.command
-            .iter()
-            .chain(self.environment.values())
-            .try_for_each(|text| bot::expand(text, &variables).map(drop))
+        bot::check_texts(&self.command, &self.environment).map_err(|problem| format!("bot: {problem}"))
     }
 }
 
-/// Checks the format of a desk file. The cluster checks its values.
-fn check_desk(path: PathBuf) -> Result<PathBuf, String> {
-    let text =
-        text::file::read_toml(&path).map_err(|error| format!("desk {path:?} cannot be read: {error}"))?;
-    let desk = tenure_json::desk::Desk::from_toml(&text).map_err(|error| {
-        format!("desk {path:?}: {}", text::toml::explain(&text, error.to_string().trim_end()))
-    })?;
+impl Limits {
+    fn compares_with_twin(&self) -> bool {
+        self.extra_time_without_stop_max.or(self.exit_delay_max).is_some()
+            || self.extra_refusals_max.or(self.extra_liquidations_max).is_some()
+    }
 
-    // The measurements would net LONG against SHORT, and take stops and amendments for mismatches and
-    // duplicates.
-    let accounts = wire::v1::Configuration::from(desk).accounts;
-    match accounts.iter().find(|account| account.futures.is_some()) {
-        Some(account) => Err(format!(
-            "desk {path:?}: {} is a futures account, which experiments do not support; try faults with `tenure dev --futures`",
-            account.id
-        )),
-        None => Ok(path),
+    /// Checks that the run can measure what `[expect]` limits.
+    fn check_expected(&self, desk: &Desk, has_twin: bool) -> Result<(), String> {
+        if self.compares_with_twin() && !has_twin {
+            return Err(
+                "exit_delay_max and the limits extra_… compare with a twin; add the table [twin]".into()
+            );
+        }
+
+        // The exchange keeps the stops of futures apart from its orders, and gives each two ids.
+        if self.mismatches_max.is_some() && desk.has_futures() {
+            return Err("mismatches_max is not measured with a futures account; use problems_max".into());
+        }
+        Ok(())
+    }
+
+    fn check_abort(&self) -> Result<(), String> {
+        if self.mismatches_max.or(self.unknown_orders_max).is_some() || self.compares_with_twin() {
+            return Err(
+                "mismatches, unknown orders and the differences from a twin are measured at the end; \
+                        move their limits to [expect]"
+                    .into(),
+            );
+        }
+        Ok(())
     }
 }
 
 async fn check_faults(
     written: Spanned<Vec<Spanned<fault::Written>>>,
     copies: u16,
+    desk: &Desk,
 ) -> Result<Vec<Fault>, Problem> {
     if written.get_ref().is_empty() {
         return Err((written.span(), "an experiment needs at least one [[fault]]".into()));
@@ -268,7 +302,7 @@ async fn check_faults(
         Time::try_from(Span(fault.at.saturating_add(fault.lasts.unwrap_or_default())))
             .map_err(|problem| located(format!("`at` plus `for`: {problem}")))?;
         if let Action::Exchange(control) = &fault.action {
-            exchange::rehearse(control).await.map_err(located)?;
+            exchange::rehearse(control, desk).await.map_err(located)?;
         }
         faults.push(fault);
     }
@@ -294,17 +328,6 @@ mod tests {
 
     async fn problem(rest: &str) -> Option<String> {
         Plan::parse(&format!("{HEAD}{rest}"), Path::new(".")).await.err().map(|(_, problem)| problem)
-    }
-
-    #[test]
-    fn futures_desk_is_refused_by_name() {
-        let examples = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../cluster");
-        assert!(check_desk(examples.join("desk.toml")).is_ok());
-        assert!(
-            check_desk(examples.join("desk-futures.toml"))
-                .unwrap_err()
-                .contains("hedge is a futures account")
-        );
     }
 
     #[tokio::test]
@@ -336,6 +359,11 @@ mod tests {
             ("cut = ['bots', 'active bot']", "no link"),
             ("delay = { between = ['nodes', 'nodes'], by = '60001ms' }", "at most 60s"),
             ("narrow = { between = ['nodes', 'bots'], bytes_per_second = 0 }", "at least 1"),
+            ("market = '-20'", "percentage"),
+            ("market = '-51%'", "percentage"),
+            ("operator = ['backup', 'run']", "must begin with"),
+            ("operator = ['stop', '--endpoints=10.0.0.1:7101']", "another cluster"),
+            ("for = '1s'\noperator = ['stop']", "second fault"),
             ("exchange = { path = '/a b', body = {} }", "not a path"),
             ("exchange = { path = '/firewal', body = {} }", "unknown path"),
             ("exchange = { path = '/firewall', body = { block = 'all' } }", "unknown variant `all`"),
@@ -358,6 +386,9 @@ mod tests {
             ("copies = 9", "1 to 8"),
             ("environment = { A = '${TENURE_PORT}' }", "unknown variable"),
             ("[abort]\nmismatches_max = 0", "at the end"),
+            ("[expect]\nexit_delay_max = '5s'", "add the table [twin]"),
+            ("[twin]", "own_directories"),
+            ("own_directories = true\n[twin]", "has no command"),
             ("[expect]\nposition_max = { BTC = '1' }", "unknown symbol"),
             ("[expect]\nposition_max = { BTCUSDT = 0.1 }", "in quotes"),
         ] {
@@ -370,7 +401,8 @@ mod tests {
     async fn values_at_limits_are_accepted() {
         let delay = "[[fault]]\nat = '0s'\nfor = '1h'\ndelay = { between = ['bot 8', 'nodes'], by = '60s' }";
         let fill = "[[fault]]\nat = '1h'\nexchange = { path = '/fill', body = '{\"symbol\": \"BTCUSDT\"}' }";
-        assert_eq!(problem(&format!("copies = 8\n{delay}\n{fill}")).await, None);
+        let moves = "[[fault]]\nat = '0s'\nmarket = '-50%'\n[[fault]]\nat = '0s'\nmarket = '+100 %'";
+        assert_eq!(problem(&format!("copies = 8\n{delay}\n{fill}\n{moves}")).await, None);
     }
 
     #[tokio::test]

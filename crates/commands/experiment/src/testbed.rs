@@ -6,6 +6,7 @@
 use std::net::SocketAddr;
 use std::ops::Range;
 use std::path::Path;
+use std::process::Stdio;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -18,14 +19,14 @@ use rustix::process::Signal;
 use tenure_client::{Client, ConnectOptions};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
-use venue_sim::identity::{ACCOUNT, API_KEY, SECRET};
 
-use crate::bot::BotCopy;
+use crate::bot::{self, BotCopy, Start};
 use crate::exchange::Exchange;
 use crate::network::Network;
 use crate::party::{NODES, Party};
 use crate::plan::Plan;
 use crate::relay::Relay;
+use crate::twin::Twin;
 
 /// Base ports of relays: above the ports that Linux gives to outgoing connections.
 const BASE_PORTS: Range<u16> = 61_000..64_600;
@@ -39,6 +40,7 @@ const LISTENS_WITHIN: Duration = Duration::from_secs(60);
 pub(crate) struct Testbed {
     // In the order in which they end.
     bots: Vec<BotCopy>,
+    pub twin: Option<Twin>,
     nodes: Vec<Process>,
     venue: Process,
     relays: JoinSet<std::io::Result<()>>,
@@ -61,12 +63,18 @@ impl Testbed {
         let relayed = Ports::from_base(base_port, NODES);
         let [listen, control] = layout.ports.exchange().context("no port for the exchange")?;
 
-        let nodes = layout.ports.ids().map(|id| layout.node(id, [settings(plan, directory, &relayed, id)?]));
-        let bots = (1..=plan.bot.copies).map(|number| BotCopy::new(plan, number, base_port, directory));
+        let nodes = layout.ports.ids().map(|id| layout.node(id, [settings(plan, &layout, &relayed, id)?]));
+        let bots = (1..=plan.bot.copies).map(|number| {
+            let variables = bot::variables(base_port, number, &std::path::absolute(&plan.directory)?);
+            let name = format!("bot{number}");
+            let start = Start { name: &name, command: &plan.bot.command, environment: &plan.bot.environment };
+            BotCopy::new(plan, &start, &variables, directory)
+        });
         let mut testbed = Testbed {
             bots: bots.collect::<Result<_>>()?,
             nodes: nodes.collect::<Result<_>>()?,
-            venue: layout.exchange(&[]).context("no port for the exchange")?,
+            twin: None,
+            venue: plan.exchange(&layout)?,
             relays: JoinSet::new(),
             network: Arc::default(),
             client: Client::new(layout.ports.endpoints(), ConnectOptions::default())?,
@@ -86,7 +94,7 @@ impl Testbed {
 
         // Initialises the cluster. New nodes need no login, so no client of their admin sockets is passed.
         local_cluster::found(&testbed.client, None, Some(listen)).await?;
-        match &plan.desk {
+        match &plan.desk.file {
             Some(file) => testbed.apply_desk(file).await?,
             None => local_cluster::set_up_example(&testbed.client).await?,
         }
@@ -96,7 +104,33 @@ impl Testbed {
         if shown.accounts.iter().any(|account| account.mode() == wire::v1::AccountMode::Gateway) {
             local_cluster::wait_reconciled(&testbed.client).await;
         }
+
+        if let Some(settings) = &plan.twin {
+            let twin = testbed.twin.insert(Twin::open(plan, settings, &shown, directory)?);
+            let Exchange(control) = twin.exchange;
+            testbed.wait_listening(control).await?;
+        }
         Ok(testbed)
+    }
+
+    /// Returns the exchange of the cluster, and then that of the twin.
+    pub(crate) fn exchanges(&self) -> Vec<Exchange> {
+        std::iter::once(self.exchange).chain(self.twin.as_ref().map(|twin| twin.exchange)).collect()
+    }
+
+    /// Returns `tenure` for the cluster of this run, without any context or token of the caller.
+    fn tenure(&self) -> Result<tokio::process::Command> {
+        let mut tenure = tokio::process::Command::new(std::env::current_exe()?);
+        tenure.env_clear().env("TENURE_ENDPOINTS", self.layout.ports.endpoints().join(","));
+        tenure.stdin(Stdio::null()).kill_on_drop(true);
+        Ok(tenure)
+    }
+
+    /// Runs an operator's command to its end, and returns the first line of its output.
+    pub(crate) async fn operate(&self, arguments: &[String]) -> Result<String> {
+        let output = self.tenure()?.args(arguments).output().await?;
+        ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr).trim_end());
+        Ok(String::from_utf8_lossy(&output.stdout).lines().next().unwrap_or_default().to_owned())
     }
 
     async fn wait_listening(&mut self, address: SocketAddr) -> Result<()> {
@@ -114,9 +148,8 @@ impl Testbed {
 
     /// Runs `tenure desk apply`, whose errors name their lines.
     async fn apply_desk(&self, file: &Path) -> Result<()> {
-        let mut apply = tokio::process::Command::new(std::env::current_exe()?);
-        apply.env_clear().env("TENURE_ENDPOINTS", self.layout.ports.endpoints().join(",")).kill_on_drop(true);
-        let output = apply
+        let output = self
+            .tenure()?
             .args(["desk", "apply", "--reason", "experiment", "-o", "json", "--"])
             .arg(file)
             .output()
@@ -189,6 +222,7 @@ impl Testbed {
                 bail!(exit);
             }
         }
+        self.twin.iter_mut().try_for_each(Twin::check_running)?;
 
         let mut exits = Vec::new();
         for (copy, party) in self.bots.iter_mut().zip((1..).map(Party::Bot)) {
@@ -205,6 +239,7 @@ impl Drop for Testbed {
     /// Removes the data of the nodes, which is large. Logs stay.
     fn drop(&mut self) {
         self.bots.clear();
+        self.twin = None;
         self.nodes.clear();
         self.venue.kill();
         for id in self.layout.ports.ids() {
@@ -239,20 +274,26 @@ async fn bind_relays() -> Result<(u16, Vec<TcpListener>)> {
 }
 
 /// Returns the settings that lead all connections of a node through the relays.
-fn settings(plan: &Plan, directory: &Path, relayed: &Ports, id: u16) -> Result<toml::Table> {
+fn settings(plan: &Plan, layout: &Layout, relayed: &Ports, id: u16) -> Result<toml::Table> {
     let advertised = Listener::ALL
         .map(|listener| format!("{} = \"{}\"\n", listener.name(), relayed.node(id, listener)))
         .concat();
     let [exchange, _] = relayed.exchange().context("no port for the exchange")?;
-    let mut text = format!("[advertise]\n{advertised}[venues.sim]\nurl = \"http://{exchange}\"\n");
-    // The user's desk may watch the account, or trade on it through the gateway.
-    if plan.desk.is_some() {
-        let (key, secret) = (directory.join("sim.key"), directory.join("sim.secret"));
-        std::fs::write(&key, API_KEY)?;
-        std::fs::write(&secret, SECRET)?;
-        text += &format!(
-            "[accounts.{ACCOUNT}]\nvenue = \"sim\"\napi_key.file = {key:?}\nsecret.file = {secret:?}\n"
-        );
+    let url = format!("url = \"http://{exchange}\"\n");
+
+    // Every node file has the venue `sim`, whether the desk has it or not.
+    let mut text = format!("[advertise]\n{advertised}");
+    let venues = &plan.desk.configuration.venues;
+    if venues.iter().all(|venue| venue.id != "sim") {
+        text += &format!("[venues.sim]\n{url}");
+    }
+    for venue in venues {
+        text += &format!("[venues.{:?}]\nkind = {:?}\n{url}", venue.id, venue.kind);
+    }
+
+    // The user's desk may watch an account, or trade on it through the gateway.
+    for (account, identity) in plan.desk.accounts() {
+        text += &layout.account(identity, &account.venue, identity.account)?;
     }
     Ok(toml::from_str(&text)?)
 }

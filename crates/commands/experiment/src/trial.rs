@@ -8,17 +8,20 @@ use std::time::Duration;
 use anyhow::{Result, ensure};
 use cli_common::failure::Failure;
 use cli_common::output::Format;
+use futures_util::future::try_join_all;
 use lease_exec::stop_signals::StopSignals;
 use node::host::wall_ms;
 use rustix::process::Signal;
 use tokio::time::{Instant, sleep};
 
+use crate::exchange::Exchange;
 use crate::injector::Injector;
 use crate::measure::{self, Check, Comparison, Log, Run};
 use crate::observer::Observer;
 use crate::party::Party;
 use crate::plan::{Limits, Plan};
 use crate::testbed::Testbed;
+use crate::twin::difference;
 use crate::verdict::{Event, Outcome, Verdict};
 
 /// Pause between two looks at the processes and the schedule.
@@ -58,6 +61,8 @@ struct Trial<'a> {
     /// The log at the end of the run.
     log: Option<Log>,
     comparison: Option<Comparison>,
+    /// Set at the end of a run with a twin.
+    differences: Option<difference::Comparison>,
 }
 
 /// Runs the experiment. When it returns, all processes of the run have ended.
@@ -96,6 +101,7 @@ pub(crate) async fn run(plan: &Plan, directory: &Path, format: Format) -> Result
         older_log: Log { orders: Vec::new(), read_ms: i64::MAX },
         log: None,
         comparison: None,
+        differences: None,
     };
     let ended = tokio::select! {
         biased;
@@ -107,9 +113,12 @@ pub(crate) async fn run(plan: &Plan, directory: &Path, format: Format) -> Result
     let ended = if signals.arrived().await.is_some() { Err(interrupted()) } else { ended };
 
     // A run that ended early still reports the evidence that it has.
-    let checks = trial.checks(&plan.expect, true, trial.log.as_ref());
-    if let Ok(ledger) = trial.testbed.exchange.ledger_text().await {
-        std::fs::write(directory.join("ledger.json"), ledger)?;
+    let mut checks = trial.checks(&plan.expect, true, trial.log.as_ref());
+    checks.extend(trial.differences.iter().flat_map(|differences| differences.checks(&plan.expect)));
+    for (exchange, name) in trial.testbed.exchanges().into_iter().zip(["ledger.json", "twin-ledger.json"]) {
+        if let Ok(ledger) = exchange.ledger_text().await {
+            std::fs::write(directory.join(name), ledger)?;
+        }
     }
 
     // The verdict shows times relative to the steady state, or to the first event if there was none.
@@ -117,7 +126,8 @@ pub(crate) async fn run(plan: &Plan, directory: &Path, format: Format) -> Result
     for event in &mut trial.timeline {
         event.at_ms -= origin_ms;
     }
-    Ok(verdict(plan, directory, ended, checks, trial.timeline))
+    let twin = trial.differences.as_ref().map(difference::Comparison::table).unwrap_or_default();
+    Ok(Verdict { twin, ..verdict(plan, directory, ended, checks, trial.timeline) })
 }
 
 fn verdict(plan: &Plan, logs: &Path, ended: Result<()>, checks: Vec<Check>, timeline: Vec<Event>) -> Verdict {
@@ -134,7 +144,8 @@ fn verdict(plan: &Plan, logs: &Path, ended: Result<()>, checks: Vec<Check>, time
         (Ok(()), None, None) => Stop(Outcome::Passed, "the hypothesis held".into()),
     };
     let (hypothesis, logs) = (plan.hypothesis.clone(), logs.to_owned());
-    Verdict { passed: outcome == Outcome::Passed, outcome, reason, hypothesis, checks, timeline, logs }
+    let passed = outcome == Outcome::Passed;
+    Verdict { passed, outcome, reason, hypothesis, checks, twin: Vec::new(), timeline, logs }
 }
 
 /// Describes the measured values that exceed their limits, if there are any.
@@ -157,6 +168,7 @@ impl Trial<'_> {
     async fn conduct(&mut self) -> Result<()> {
         let within = self.plan.steady_state.within.0;
         self.bots().try_for_each(|bot| self.testbed.start(bot))?;
+        self.testbed.twin.iter_mut().try_for_each(|twin| twin.bot.start())?;
         self.note(format!("bot started, copies {}", self.plan.bot.copies));
         if let Some(lack) = self.wait_steady().await? {
             anyhow::bail!("no steady state after {within:?}, so no fault was injected: {lack}");
@@ -195,7 +207,10 @@ impl Trial<'_> {
         let deadline = Instant::now() + self.plan.steady_state.within.0;
         loop {
             self.tick().await?;
-            let lack = self.lack(since_ms);
+            let mut lack = self.lack(since_ms);
+            if lack.is_none() && self.steady_ms.is_none() {
+                lack = self.lack_of_twin().await?;
+            }
             if lack.is_none() || Instant::now() > deadline {
                 return Ok(lack);
             }
@@ -234,6 +249,16 @@ impl Trial<'_> {
             .count();
         let needed = self.plan.steady_state.orders;
         (orders < needed).then(|| format!("the exchange accepted {orders} of {needed} new orders"))
+    }
+
+    /// Returns what the twin lacks for the first steady state. One that does not trade would make every
+    /// comparison pass.
+    async fn lack_of_twin(&self) -> Result<Option<String>> {
+        let Some(twin) = &self.testbed.twin else { return Ok(None) };
+        let orders = twin.exchange.ledger().await?.requests.iter().filter(|it| it.placed_order()).count();
+
+        let needed = self.plan.steady_state.orders;
+        Ok((orders < needed).then(|| format!("the twin's exchange accepted {orders} of {needed} new orders")))
     }
 
     /// Begins and ends all faults, and goes on observing for `observe_for` after the last of these events.
@@ -322,6 +347,9 @@ impl Trial<'_> {
                 current.mismatches.retain(|id, _| differed(id));
                 current.unknown.retain(|id, _| differed(id));
             }
+            if self.plan.desk.has_futures() {
+                current.mismatches.clear();
+            }
             if (current.mismatches.is_empty() && current.unknown.is_empty()) || Instant::now() > deadline {
                 self.comparison = Some(current);
                 break;
@@ -334,10 +362,24 @@ impl Trial<'_> {
 
         // Frozen bots add no order that the last reads would miss.
         self.bots().for_each(|bot| self.testbed.signal(bot, Signal::STOP));
+        self.testbed.twin.iter().for_each(|twin| twin.bot.signal(Signal::STOP));
+        let ledgers = try_join_all(self.testbed.exchanges().into_iter().map(Exchange::ledger)).await?;
+
         self.observer.read_metrics().await;
         self.observer.read_ledger().await?;
         self.observer.read_lease().await;
-        self.log = Some(self.read_log().await?);
+        let log = self.log.insert(self.read_log().await?);
+
+        if let (Some(twin), [own, of_twin]) = (&self.testbed.twin, &ledgers[..]) {
+            let (prices, steady_ms) = (&self.observer.prices, self.steady_ms.unwrap_or_default());
+            self.differences = Some(difference::Comparison::new(
+                [own, of_twin],
+                &twin.account,
+                &log.orders,
+                prices,
+                steady_ms,
+            ));
+        }
         Ok(())
     }
 
@@ -351,7 +393,8 @@ impl Trial<'_> {
     fn checks(&self, limits: &Limits, defaults: bool, log: Option<&Log>) -> Vec<Check> {
         let Some(steady_ms) = self.steady_ms else { return Vec::new() };
         let evidence = self.observer.evidence.borrow();
-        Run { evidence: &evidence, steady_ms, log, comparison: self.comparison.as_ref() }
+        let has_futures = self.plan.desk.has_futures();
+        Run { evidence: &evidence, steady_ms, log, comparison: self.comparison.as_ref(), has_futures }
             .checks(limits, defaults)
     }
 }

@@ -9,6 +9,7 @@ use serde::Serialize;
 
 use crate::measure::Check;
 use crate::plan::Plan;
+use crate::twin::difference::Difference;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -32,6 +33,9 @@ pub(crate) struct Verdict {
     pub hypothesis: String,
     /// Empty if the steady state never held.
     pub checks: Vec<Check>,
+    /// The figures of the bot beside those of its twin. Empty without one.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub twin: Vec<Difference>,
     pub timeline: Vec<Event>,
     /// The directory with the bot's output and the logs.
     pub logs: PathBuf,
@@ -67,8 +71,14 @@ impl fmt::Display for Verdict {
             evidence.iter().skip(1).for_each(|line| checks.row(["", "", "", "", line]));
         }
 
-        for (table, is_empty) in [(timeline, self.timeline.is_empty()), (checks, self.checks.is_empty())] {
-            if !is_empty {
+        let mut twin = Table::with_head(&["figure", "bot", "twin"]);
+        for Difference { name, bot, twin: alone, unit } in &self.twin {
+            twin.row([name.to_string(), format!("{bot}{unit}"), format!("{alone}{unit}")]);
+        }
+
+        let rows = [self.timeline.len(), self.twin.len(), self.checks.len()];
+        for (table, rows) in [timeline, twin, checks].into_iter().zip(rows) {
+            if rows > 0 {
                 writeln!(f, "{table}")?;
             }
         }

@@ -99,7 +99,7 @@ impl Layout {
     }
 
     /// Writes the key of an account into two files with this stem, and returns the table that names them.
-    fn account(&self, identity: Identity, venue: &str, stem: &str) -> Result<String> {
+    pub fn account(&self, identity: Identity, venue: &str, stem: &str) -> Result<String> {
         let Identity { account, api_key, secret, .. } = identity;
         let [key_file, secret_file] =
             ["key", "secret"].map(|suffix| self.data.join(format!("{stem}.{suffix}")));

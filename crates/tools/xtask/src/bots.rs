@@ -1,7 +1,8 @@
 //! `cargo xtask bots`: unmodified bots and libraries trade through the exchange port, on Spot and on futures,
-//! in a network with only loopback. Freqtrade also meets each obstacle before a fall of the market, takes
-//! over from itself, and moves behind the port with an open trade. Then every futures method of three
-//! libraries is called, and a bot gets its fills although the exchange's stream is silent.
+//! in a network with only loopback. Freqtrade also meets each obstacle before a fall of the market, trades
+//! eight pairs beside its twin, takes over from itself, and moves behind the port with an open trade. Then
+//! every futures method of three libraries is called, and a bot gets its fills although the exchange's stream
+//! is silent.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -12,9 +13,10 @@ use crate::run::{quietly, root, succeeds, target};
 use crate::{libraries, namespaces};
 
 /// The files with the tests, below `tests/port`.
-const MODULES: [&str; 7] = [
+const MODULES: [&str; 8] = [
     "test_bots",
     "test_trailing_stop",
+    "test_twin",
     "test_take_over",
     "test_moving_in",
     "test_futures_libraries",

@@ -91,6 +91,7 @@ const OURS: [(&str, &[&str]); 44] = [
         "experiment",
         &[
             "cli-common",
+            "exchange-port",
             "lease-exec",
             "local-cluster",
             "tenure-node",

@@ -91,8 +91,10 @@ static TOOLS: [Tool; 14] = [
             "parallel::redis::transactions::",
             "parallel::security::tls::every_client",
             "parallel::trading::bot::",
+            "parallel::trading::experiments::added_coins",
             "parallel::trading::experiments::bot_that_ignores",
             "parallel::trading::experiments::manual_bot",
+            "parallel::trading::run::",
         ],
     },
     Tool {

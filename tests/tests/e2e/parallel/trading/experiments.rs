@@ -16,6 +16,7 @@ use tokio::process::{Child, Command};
 
 const FROZEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/experiments/bot-frozen.toml");
 const CARELESS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/clients/experiment/ignores_lease.py");
+const ADDING: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/clients/experiment/adds_to_position.py");
 
 /// Time limit for a run, far above its length on a loaded machine.
 const LIMIT: Duration = Duration::from_secs(150);
@@ -131,6 +132,42 @@ fn manual_bot_passes() {
             "no take-over: {timeline}"
         );
         ensure!(timeline.contains(" stops: "), "the frozen bot did not stop: {timeline}");
+        Ok(())
+    });
+}
+
+/// The bot's addition is filled under a kill switch, which refuses the one cancel that it tries. Without a
+/// stand-in stop the added coins would fall with the market, while the twin's are sold.
+#[test]
+fn added_coins_fare_as_the_twins() {
+    let Some(python) = suite::tool("TENURE_PYTHON") else { return };
+    suite::parallel(async {
+        let file = r#"
+            hypothesis = "h"
+            observe_for = "2s"
+            steady_state = { orders = 3, within = "60s" }
+            bot = { lease = "manual", own_directories = true, command = ["replaced", "--", "below"] }
+            twin = {}
+            fault = [
+                { at = "0s", operator = ["kill-switch", "engage", "--yes"] },
+                { at = "1s", market = "-1.5%" },
+                { at = "8s", market = "-8%", for = "2s" },
+                { at = "11s", operator = ["kill-switch", "release", "--reason", "test"] },
+            ]
+        "#;
+        let bot = ["tenure", "run", "manual", "--"]
+            .map(OsStr::new)
+            .into_iter()
+            .chain([&*python, OsStr::new(ADDING)]);
+        let (verdict, log) = Experiment::start(file, &Vec::from_iter(bot))?.verdict("passed").await?;
+        ensure!(log.contains("the stop stays"), "no cancel was refused: {log}");
+
+        // Each has lost about 4 % of 600 USDT. The added half would have lost 5 % more without a stop.
+        let mut rows = verdict["twin"].as_array().into_iter().flatten();
+        let profit = rows.find(|row| row["name"] == "profit").context("no profit")?;
+        let [own, alone] = ["bot", "twin"].map(|side| profit[side].as_str()?.parse::<f64>().ok());
+        let (own, alone) = own.zip(alone).context("no numbers")?;
+        ensure!(alone < -15.0 && own > alone - 8.0, "{verdict:#}");
         Ok(())
     });
 }
