@@ -17,7 +17,7 @@ use domain::{AccountId, Symbol, VenueId};
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, MutexGuard, Notify, watch};
 use tokio::time::{Instant, timeout};
-use venue::{Exchange, Signal};
+use venue::{Exchange, Signal, UnreadableRow};
 
 use crate::event_watch::EventWatch;
 use crate::limits::{
@@ -72,7 +72,7 @@ pub(crate) struct Faults {
     /// Error of the last comparison.
     pub(crate) comparison: Option<String>,
     /// The rows that the last comparison could not read.
-    pub(crate) unreadable_rows: Option<String>,
+    pub(crate) unreadable_rows: Vec<UnreadableRow>,
     /// Error of the last read of the income.
     pub(crate) income: Option<String>,
     /// Error of a list whose last pass of the verification has failed.

@@ -23,7 +23,7 @@ use domain::trading::command::TradingAction;
 use domain::trading::mass_cancel::{MassCancel, Stage};
 use domain::{AccountId, Action, State, StrategyId};
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
-use venue::Purpose;
+use venue::{Purpose, RowSubject};
 
 use crate::account::AccountHandle;
 use crate::cancel_queue::{CancelQueue, Unconfirmed};
@@ -183,6 +183,7 @@ impl Controller {
     /// history.
     fn reached_stages(&self) -> Vec<(Subject, Stage, String)> {
         let placing = self.0.placing.orders();
+        let unreadable = self.accounts_with_unreadable_orders();
         let state = self.0.replica.local();
 
         let mut reached = Vec::new();
@@ -190,14 +191,23 @@ impl Controller {
             let is_sending =
                 placing.iter().any(|order| mass_cancel.open.values().any(|open| open.contains(order)));
             // After a restore the exchange can have orders that the log has lost. `Canceled` waits until the
-            // accounts are reconciled.
+            // accounts are reconciled, and each of their open orders was read.
             if let Some((stage, reason)) = next_stage(mass_cancel, is_sending)
-                && (stage != Stage::Canceled || !kill_switch::may_lack_orders(state.desk(), subject))
+                && (stage != Stage::Canceled
+                    || !kill_switch::may_lack_orders(state.desk(), subject, &unreadable))
             {
                 reached.push((subject.clone(), stage, reason));
             }
         }
         reached
+    }
+
+    fn accounts_with_unreadable_orders(&self) -> BTreeSet<AccountId> {
+        let mut accounts = self.accounts();
+        accounts.retain(|handle| {
+            handle.faults.lock().unreadable_rows.iter().any(|row| matches!(row.subject, RowSubject::Order(_)))
+        });
+        accounts.iter().map(|handle| handle.account.clone()).collect()
     }
 }
 

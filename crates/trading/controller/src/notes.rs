@@ -15,6 +15,7 @@ use domain::trading::flatten::{Residual, ResidualKind};
 use domain::trading::venue::Venue;
 use domain::trading::{BlockCause, Holder};
 use domain::{AccountId, VenueKind, level};
+use venue::UnreadableRow;
 
 use crate::account::AccountHandle;
 use crate::controller::Controller;
@@ -235,7 +236,7 @@ impl Controller {
             notes.push(Note { next: next.into(), ..warning(NoteKind::NoEvents, what) });
         }
 
-        if let Some(rows) = faults.unreadable_rows {
+        if let Some(rows) = UnreadableRow::describe(&faults.unreadable_rows) {
             let next = "check it at the exchange; the problem ends when that lists no such row";
             let what = format!("account {account} is compared only in part: {rows}");
             notes.push(Note { next: next.into(), ..warning(NoteKind::RowsUnreadable, what) });

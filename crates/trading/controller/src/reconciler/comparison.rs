@@ -21,7 +21,7 @@ use domain::{AccountNumber, Serial, Symbol, level};
 use futures_util::future::join;
 use planted::Bug;
 use tokio::time::{Instant, sleep};
-use venue::{OpenOrders, ReadError, ReadKind, Signal, UnreadableRow};
+use venue::{OpenOrders, ReadError, ReadKind, Signal};
 
 use super::balances::{Mismatches, Verdicts};
 use super::inquiry::needs_operator;
@@ -242,8 +242,7 @@ impl Reconciler<'_> {
             configuration.venue(self.handle.venue()).ok_or_else(|| local_error("the venue was removed"))?;
         let answered_ms = adapter.venue().now_ms().unwrap_or(asked_ms);
         let margins = holdings.margins.take();
-        self.handle.faults.lock().unreadable_rows =
-            UnreadableRow::describe(holdings.unreadable.iter().chain(&unreadable));
+        self.handle.faults.lock().unreadable_rows = [holdings.unreadable.clone(), unreadable].concat();
         let statement = Statement::new((asked_ms, asked_at), answered_ms, adapter.read_lag(), holdings);
 
         let verdicts = self.compare_balances(venue, statement, &listed, mismatches).await?;

@@ -74,15 +74,16 @@ pub(super) fn positions_beyond(
 }
 
 /// Returns whether the exchange can have open orders of a scope that the log has lost, and has not found
-/// again yet.
-pub fn may_lack_orders(desk: DeskView<'_>, subject: &Subject) -> bool {
+/// again yet. `unreadable` are the accounts whose list of open orders has a row that cannot be read.
+pub fn may_lack_orders(desk: DeskView<'_>, subject: &Subject, unreadable: &BTreeSet<AccountId>) -> bool {
     let configuration = &desk.trading.configuration;
     // `begin_recovery` has emptied `terms`, so an account in it has been reconciled since.
     desk.trading.switches.is_recovering
         && configuration.accounts().any(|account| {
             account.mode == AccountMode::Gateway
                 && covers_account(configuration, subject, account)
-                && !desk.trading.reconciled.terms.contains_key(&account.id)
+                && (!desk.trading.reconciled.terms.contains_key(&account.id)
+                    || unreadable.contains(&account.id))
         })
 }
 

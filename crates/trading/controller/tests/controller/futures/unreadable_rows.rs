@@ -5,7 +5,9 @@ use std::time::Duration;
 use controller::NoteKind;
 use domain::orders::PositionSide;
 use domain::trading::Subject;
+use domain::{Action, Epoch, EpochShare};
 use serde_json::json;
+use testing::cluster::audit;
 use tokio::time::sleep;
 
 use super::harness::SYMBOL;
@@ -54,4 +56,28 @@ async fn flatten_closes_unreadable_position() {
     within(3, "the close", async || harness.futures_position(SYMBOL, PositionSide::Both).await.is_zero())
         .await;
     assert_eq!(harness.until_flattened().await, [""; 0]);
+}
+
+/// The log cannot know the order, which may be one that the restore has lost.
+#[tokio::test(start_paused = true)]
+async fn unreadable_order_holds_restored_mass_cancel() {
+    let harness = Harness::one_way_futures().await;
+    let matched = json!({"path": "/fapi/v1/openOrders"});
+    let rewrite = json!({"rewrite": {"set": {"origQty": "NaN"}}});
+    let fault = json!({"on": "request", "match": matched, "count": null, "do": rewrite});
+    harness.call_simulator("POST", "/faults", json!({"faults": [fault]})).await;
+
+    let order = json!({"product": "futures", "symbol": SYMBOL, "side": "BUY", "type": "LIMIT",
+        "timeInForce": "GTC", "quantity": "1", "price": "98"});
+    harness.call_simulator("POST", "/orders", order).await;
+    let audit = Box::new(audit());
+    harness.propose(Action::BeginEpoch { after: Epoch::default(), share: EpochShare::ALL, audit }).await;
+    within(35, "the note", async || harness.note_text(NoteKind::RowsUnreadable).await.is_some()).await;
+
+    harness.engage_and_cancel().await;
+    sleep(Duration::from_secs(60)).await;
+    assert!(harness.is_all_open().await && !harness.mass_cancel().await.is_finished());
+
+    harness.call_simulator("DELETE", "/faults", json!(null)).await;
+    within(35, "its end", async || harness.mass_cancel().await.is_finished()).await;
 }
