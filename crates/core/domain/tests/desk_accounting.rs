@@ -230,6 +230,7 @@ fn problem(problem: &RiskProblem) -> String {
         RiskProblem::PriceIgnored { price, .. } => {
             format!("price {} ignored for {}", price.reported, price.exchange)
         }
+        RiskProblem::ExcessSales { .. } => "sales exceed the position".into(),
         RiskProblem::ExitsFailing { cause, .. } => format!("exits fail: {cause}"),
         RiskProblem::StopLost { cause: LostStop::Ended(order, end), .. } => {
             format!("stop {order} lost: {end:?}")

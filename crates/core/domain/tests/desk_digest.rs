@@ -27,7 +27,7 @@ use domain::trading::block::{BlockCause, TradingBlock};
 use domain::trading::command::TradingAnswer;
 use domain::trading::counters::{LastTrade, NotionalKey};
 use domain::trading::failures::{OrderKind, Streak};
-use domain::trading::incident::{IgnoredPrice, Incidents};
+use domain::trading::incident::{ExcessSales, IgnoredPrice, Incidents};
 use domain::trading::lease_loss::{Grant, LeaseLoss};
 use domain::trading::ledger::{Ledger, Ledgers};
 use domain::trading::mass_cancel::{MassCancel, Stage};
@@ -182,6 +182,10 @@ fn failed_exits(image: &mut Image) -> &mut FailedExits {
     })
 }
 
+fn excess_sales(image: &mut Image) -> &mut ExcessSales {
+    incidents(image).excess_sales.insert(ExcessSales { first_at: LogTime::ZERO, last_at: LogTime::ZERO })
+}
+
 /// Puts a new owed stop into the position's watch, and returns it.
 fn owed_stop(image: &mut Image) -> &mut OwedStop {
     let terms = StopTerms {
@@ -191,7 +195,7 @@ fn owed_stop(image: &mut Image) -> &mut OwedStop {
         trailing_delta_bps: None,
         working_type: None,
     };
-    watch(image).owed_stop.insert(OwedStop { terms, serial: Serial(1), since: LogTime::ZERO, attempts: 0 })
+    watch(image).owed_stop.insert(OwedStop { terms, since: LogTime::ZERO, attempts: 0 })
 }
 
 fn lease_loss(image: &mut Image) -> &mut LeaseLoss {
@@ -483,6 +487,7 @@ pub(crate) const CHANGES: &[Change] = &[
     ("watch", |image| _ = watch(image)),
     ("watch, side", |image| watch(image).side = Side::Buy),
     ("watch, uncovered", |image| watch(image).uncovered_since = Some(LogTime::ZERO)),
+    ("watch, next stop", |image| watch(image).next_stop_due_at = Some(LogTime::ZERO)),
     ("watch, acknowledged", |image| watch(image).acknowledged = Some(Serial(0))),
     ("reservation", |image| watch(image).passes = [(OrderId(Serial(1)), SuccessorPass::Stop)].into()),
     ("reservation, stop", |image| {
@@ -503,7 +508,6 @@ pub(crate) const CHANGES: &[Change] = &[
     ("old fees", |image| _ = image.trading.protection.old_fees.insert(by_hand(), Decimal::ONE.into())),
     ("remainder", |image| _ = image.trading.protection.remainders.insert(by_hand(), Decimal::ONE.into())),
     ("owed stop", |image| _ = owed_stop(image)),
-    ("owed stop, serial", |image| owed_stop(image).serial = Serial(2)),
     ("owed stop, since", |image| owed_stop(image).since = LogTime::MAX),
     ("owed stop, attempts", |image| owed_stop(image).attempts = 1),
     ("owed stop, trader", |image| owed_stop(image).terms.trader = name("bob")),
@@ -541,6 +545,9 @@ pub(crate) const CHANGES: &[Change] = &[
         image.trading.archived.external.watermarks_ms = [((name("main"), name("BTCUSDT")), 1)].into();
     }),
     ("canceled stop", |image| incidents(image).canceled_stop = Some(OrderId(Serial(1)))),
+    ("excess sales", |image| _ = excess_sales(image)),
+    ("excess sales, first", |image| excess_sales(image).first_at = LogTime::MAX),
+    ("excess sales, last", |image| excess_sales(image).last_at = LogTime::MAX),
     ("ignored price", |image| {
         let (order, at) = (OrderId(Serial(1)), LogTime::ZERO);
         incidents(image).ignored_price =
@@ -802,7 +809,11 @@ pub(crate) fn no_field_is_forgotten(image: Image) {
         protection:
             Protection { watches: _, exit_clocks: _, old_fees: _, entered_beside_exits: _, remainders: _ },
     } = trading;
-    for (_, Incidents { refused_exit: _, ignored_price: _, canceled_stop: _, failed_stop: _ }) in incidents {}
+    for (
+        _,
+        Incidents { refused_exit: _, ignored_price: _, canceled_stop: _, failed_stop: _, excess_sales: _ },
+    ) in incidents
+    {}
     for (_, LeaseLoss { since: _, grant: _ }) in lease_losses {}
     let Profits { sums, today, unassigned_today: _, unpriced_fees: _, former_bases: _ } = profits;
     for (_, PositionSums { cost: _, fees: _, price: _, income: _ }) in sums {}

@@ -106,6 +106,7 @@ scripts! { Script, "tests/desk_log",
     crashing_bot
     daily_loss
     denied
+    excess_sales_are_a_problem
     exchange_overrules_bot
     exit_and_shared_position
     exit_and_years_of_fees
@@ -248,6 +249,8 @@ scripts! { Script, "tests/desk_log",
     sale_by_hand
     spot_has_no_expiry
     stand_in_covers_added_coins
+    stand_in_follows_late_obstacle
+    stand_in_follows_recent_fill
     stand_in_follows_refused_stop
     stand_in_gives_way_to_replacement
     stand_in_hides_no_failed_exit
@@ -255,6 +258,8 @@ scripts! { Script, "tests/desk_log",
     stand_in_leaves_with_position
     stand_in_obeys_operator
     stand_in_outlasts_other_stop
+    stand_in_respects_partial_cover
+    stand_in_waits_only_briefly
     stand_ins_are_limited
     state_goes_with_order
     stop_for_part_of_position

@@ -73,6 +73,7 @@ pub(crate) fn apply_trading(desk: &mut DeskMut<'_>, action: TradingAction) -> Re
     let recount = Cause::of(desk.view(), &action).and_then(|cause| Recount::begin(desk.view(), cause));
     let opening = verifiable_opening(desk.view(), &action);
     let answer = dispatch_trading(desk, action)?;
+    protection::on(desk, Event::ControlsChanged);
 
     if let Some(recount) = recount {
         recount.end(desk);

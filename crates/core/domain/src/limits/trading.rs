@@ -256,6 +256,10 @@ pub const SUCCESSOR_MS_MAX: u64 = 5_000;
 /// Time after which a stop that the cluster owes counts as lost, if the venue has not shown its stand-in.
 pub const OWED_MS_MAX: u64 = 5_000;
 
+/// Time after a bot's cancel of a stop in which no stand-in is due, because most bots send their next order
+/// at once.
+pub const STAND_IN_WAIT_MS: u64 = 1_000;
+
 /// Maximum number of stand-in stops of one position. Binance allows five stops in a Spot symbol, and the bot
 /// needs two while it moves its own. A part that needs a further one is the problem `stop_lost`.
 pub const STAND_INS_MAX: usize = 3;

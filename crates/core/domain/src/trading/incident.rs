@@ -21,6 +21,14 @@ pub struct Incidents {
     /// Stop against the position that the cluster has canceled.
     pub canceled_stop: Option<OrderId>,
     pub failed_stop: Option<FailedStop>,
+    pub excess_sales: Option<ExcessSales>,
+}
+
+/// Series of stops and sales that `long_only` has refused, because they exceed the position.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ExcessSales {
+    pub first_at: LogTime,
+    pub last_at: LogTime,
 }
 
 /// Stop whose order the venue has refused when it triggered.
@@ -43,7 +51,9 @@ pub struct IgnoredPrice {
 
 /// Adds the incidents of all positions to the digest, the hash by which nodes compare their states.
 pub(crate) fn feed_incidents(incidents: &BTreeMap<PositionKey, Incidents>, hasher: &mut Hasher) {
-    for (key, Incidents { refused_exit, ignored_price, canceled_stop, failed_stop }) in incidents {
+    for (key, Incidents { refused_exit, ignored_price, canceled_stop, failed_stop, excess_sales }) in
+        incidents
+    {
         key.feed(hasher.bytes(b"incidents"));
         hasher.option(refused_exit.map(|(limit, _)| limit as u64));
         hasher.option(refused_exit.map(|(_, scope)| scope as u64));
@@ -55,6 +65,9 @@ pub(crate) fn feed_incidents(incidents: &BTreeMap<PositionKey, Incidents>, hashe
         }
         if let Some(FailedStop { order, at, is_protective }) = failed_stop {
             hasher.bytes(b"failed stop").u64(order.0.0).u64(at.as_ns()).u64((*is_protective).into());
+        }
+        if let Some(ExcessSales { first_at, last_at }) = excess_sales {
+            hasher.bytes(b"excess sales").u64(first_at.as_ns()).u64(last_at.as_ns());
         }
     }
 }

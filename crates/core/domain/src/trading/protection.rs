@@ -42,6 +42,8 @@ pub struct Watch {
     /// Stops that the bot has canceled, and for which it has not placed another stop yet.
     pub passes: BTreeMap<OrderId, SuccessorPass>,
     pub owed_stop: Option<OwedStop>,
+    /// Time at which the bot has canceled its stop or outgrown it, if it has placed no other since.
+    pub next_stop_due_at: Option<LogTime>,
 }
 
 /// Stop that the cluster must place for the uncovered part of a position, because it has kept the bot from
@@ -49,8 +51,6 @@ pub struct Watch {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OwedStop {
     pub terms: StopTerms,
-    /// Serial of the last refusal or fill that has caused the debt.
-    pub serial: Serial,
     pub since: LogTime,
     /// Stand-in stops that the leader has tried to place for it.
     pub attempts: u32,
@@ -153,11 +153,21 @@ impl Watch {
             failed_exits: None,
             passes: BTreeMap::new(),
             owed_stop: None,
+            next_stop_due_at: None,
         }
     }
 
     fn feed(&self, hasher: &mut Hasher) {
-        let Self { side, ended_stop, uncovered_since, acknowledged, failed_exits, passes, owed_stop } = self;
+        let Self {
+            side,
+            ended_stop,
+            uncovered_since,
+            acknowledged,
+            failed_exits,
+            passes,
+            owed_stop,
+            next_stop_due_at,
+        } = self;
         hasher.u64(*side as u64).option(uncovered_since.map(LogTime::as_ns));
         hasher.option(acknowledged.map(|serial| serial.0)).u64(passes.len() as u64);
 
@@ -172,8 +182,11 @@ impl Watch {
             hasher.bytes(b"failed exits").u64(first_at.as_ns()).u64(last_at.as_ns());
             hasher.u64((*are_stops).into()).bytes(cause.as_str().as_bytes());
         }
-        if let Some(OwedStop { terms, serial, since, attempts }) = owed_stop {
-            terms.feed(hasher.bytes(b"owed stop").u64(serial.0).u64(since.as_ns()).u64((*attempts).into()));
+        if let Some(OwedStop { terms, since, attempts }) = owed_stop {
+            terms.feed(hasher.bytes(b"owed stop").u64(since.as_ns()).u64((*attempts).into()));
+        }
+        if let Some(due_at) = next_stop_due_at {
+            hasher.bytes(b"next stop").u64(due_at.as_ns());
         }
     }
 }

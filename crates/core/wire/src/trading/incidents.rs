@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use domain::StrategyId;
 use domain::orders::OrderId;
 use domain::orders::reason::{Limit, LimitScope};
-use domain::trading::incident::{FailedStop, IgnoredPrice, Incidents};
+use domain::trading::incident::{ExcessSales, FailedStop, IgnoredPrice, Incidents};
 use domain::trading::lease_loss::{Grant, LeaseLoss};
 use domain::trading::{LimitKey, Owner, PositionKey};
 
@@ -15,7 +15,7 @@ use crate::{DecodeError, log};
 
 stored_map! {
     PositionKey => Incidents as log::IncidentsRow {
-        key => { refused_exit, ignored_price, canceled_stop, failed_stop }
+        key => { refused_exit, ignored_price, canceled_stop, failed_stop, excess_sales }
     }
     Owner => BTreeSet<OrderId> as log::ReservedOrdersRow { owner => orders }
     StrategyId => u64 as log::ReservedKeysRow { strategy => count }
@@ -25,6 +25,7 @@ stored_map! {
 stored! {
     IgnoredPrice as incidents_row::IgnoredPrice { order, reported, exchange, at: at_ns }
     FailedStop as incidents_row::FailedStop { order, at: at_ns, is_protective }
+    ExcessSales as incidents_row::ExcessSales { first_at: first_at_ns, last_at: last_at_ns }
     Grant as lease_loss_row::Grant { token, at: at_ns }
 }
 

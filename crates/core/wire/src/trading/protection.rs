@@ -41,7 +41,7 @@ pub(crate) fn action_of(message: log::AcknowledgeLostStop) -> Result<TradingActi
 
 stored! {
     Protection as log::ProtectionRow { watches, exit_clocks, old_fees, entered_beside_exits, remainders }
-    OwedStop as row::OwedStop { terms, serial, since: since_ns, attempts }
+    OwedStop as row::OwedStop { terms, since: since_ns, attempts }
     StopTerms as row::StopTerms { trader, stop_price, price, trailing_delta_bps, working_type }
     StandIn as log::StandIn { position, wall_ms }
     EndedStop as row::EndedStop { order, end, covered, uncovered }
@@ -52,7 +52,7 @@ stored_map! {
     PositionKey => Watch as row::Watch {
         key => {
             side, ended_stop, uncovered_since: uncovered_since_ns, acknowledged, failed_exits, passes:
-            reservations, owed_stop
+            reservations, owed_stop, next_stop_due_at: next_stop_due_at_ns
         }
     }
     OrderId => SuccessorPass as row::Reservation { stop => has_exit }

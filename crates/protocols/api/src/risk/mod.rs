@@ -72,7 +72,9 @@ fn count_omitted(notes: &mut [v1::TradingNote], count: usize) {
 
 fn code_of(problem: &RiskProblem) -> RiskCode {
     match problem {
-        RiskProblem::ExitRefused { .. } | RiskProblem::ExitsFailing { .. } => RiskCode::ExitRefused,
+        RiskProblem::ExitRefused { .. }
+        | RiskProblem::ExitsFailing { .. }
+        | RiskProblem::ExcessSales { .. } => RiskCode::ExitRefused,
         RiskProblem::PriceIgnored { .. } => RiskCode::PriceIgnored,
         RiskProblem::StopLost { cause: LostStop::Failed(_), .. } | RiskProblem::EntryStopFailed { .. } => {
             RiskCode::StopFailed
@@ -107,6 +109,7 @@ fn note(state: &State, problem: &RiskProblem) -> v1::TradingNote {
         RiskProblem::ExitsFailing { position, cause } => {
             stops::failing_exits(state, position, cause.as_str())
         }
+        RiskProblem::ExcessSales { position } => stops::excess_sales(state, position),
         RiskProblem::StopLost { position, cause } => stops::lost(state, position, *cause),
         RiskProblem::StopTooLarge { position, order } => stops::too_large(state, position, *order),
         RiskProblem::Unassigned { position, quantity } => (
@@ -205,6 +208,7 @@ fn subject(problem: &RiskProblem) -> String {
         | RiskProblem::StopLost { position, .. }
         | RiskProblem::StopTooLarge { position, .. }
         | RiskProblem::ExitsFailing { position, .. }
+        | RiskProblem::ExcessSales { position }
         | RiskProblem::EntryStopFailed { position, .. }
         | RiskProblem::Unassigned { position, .. } => named(position),
         RiskProblem::NearLiquidation { account, symbol, position_side, .. } => {

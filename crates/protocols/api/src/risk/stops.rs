@@ -101,6 +101,21 @@ pub(super) fn failing_exits(state: &State, position: &PositionKey, cause: &str) 
     )
 }
 
+/// Describes a bot that believes in a position that its strategy does not have.
+pub(super) fn excess_sales(state: &State, position: &PositionKey) -> Description {
+    let held = state.trading().held(position);
+    (
+        format!(
+            "long_only keeps refusing the stops or sales of {}, which holds {held}; its bot may have missed a sale",
+            named(position)
+        ),
+        format!(
+            "correct the trade in the bot; its fills are in: tenure order list --account {} --symbol {}",
+            position.account, position.symbol
+        ),
+    )
+}
+
 /// Describes how a stop has ended without a fill.
 fn ended(state: &State, order: OrderId, end: StopEnd) -> String {
     match end {

@@ -59,6 +59,7 @@ fn problem_of(shown: &RiskProblem) -> Option<Problem> {
         }
         RiskProblem::StopLost { .. }
         | RiskProblem::StopTooLarge { .. }
+        | RiskProblem::ExcessSales { .. }
         | RiskProblem::ExitsFailing { .. } => return None,
         RiskProblem::Unassigned { position, .. } => Problem::Unassigned(place_of(position)),
         RiskProblem::CoinsMissing { asset, .. } => {

@@ -68,6 +68,8 @@ pub(crate) enum Event<'a> {
     LossAcknowledged(&'a PositionKey),
     /// The leader makes an attempt to place the stop that a position is owed.
     PlacingStandIn(&'a PositionKey),
+    /// A command may have engaged a switch, set a mode, opened a breaker or blocked trading.
+    ControlsChanged,
     MassCancelBegun,
     /// The log has lost its end, by a restore or a recovery.
     Recovering,
@@ -84,10 +86,14 @@ pub(crate) fn on(desk: &mut DeskMut<'_>, event: Event<'_>) {
         Event::Refused { intent, overlap, reasons } => {
             failed_exits::note_refusal(desk, intent, overlap, reasons);
             incidents::note_refused_exit(desk, intent, overlap, reasons);
+            incidents::note_excess_sale(desk, intent, reasons);
             owed_stops::note_refused_order(desk, intent, overlap, reasons);
         }
         Event::Authorizing(order) => allowance::use_allowance(desk, order),
-        Event::Authorized(order) => incidents::note_authorized(desk, order),
+        Event::Authorized(order) => {
+            incidents::note_authorized(desk, order);
+            owed_stops::note_authorized(desk, order);
+        }
         Event::Added(order) => allowance::use_pass(desk, order),
 
         Event::BotCancels { order, lease } => allowance::grant_pass(desk, order, lease),
@@ -141,6 +147,7 @@ pub(crate) fn on(desk: &mut DeskMut<'_>, event: Event<'_>) {
             owed_stops::review(desk, position);
         }
         Event::PlacingStandIn(position) => owed_stops::count_attempt(desk, position),
+        Event::ControlsChanged => owed_stops::note_obstacles(desk),
         Event::MassCancelBegun => owed_stops::review_all(desk),
         Event::Recovering => owed_stops::forget_all(desk),
         Event::BotsEnded(leases) => watches::note_ended_bots(desk, leases),

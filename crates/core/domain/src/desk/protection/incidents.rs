@@ -3,10 +3,11 @@
 
 use crate::desk::{DeskMut, DeskView};
 use crate::level;
+use crate::limits::FAILED_EXITS_SHOWN_MS;
 use crate::orders::reason::{Limit, LimitScope};
 use crate::orders::{Intent, Order, OrderId, Reason};
 use crate::trading::exposure::update_or_remove;
-use crate::trading::incident::{FailedStop, Incidents};
+use crate::trading::incident::{ExcessSales, FailedStop, Incidents};
 use crate::trading::{Class, LimitKey, Overlap, PositionKey, Total};
 
 /// Records that an order was refused, if it is an exit.
@@ -22,6 +23,25 @@ pub(super) fn note_refused_exit(
     if is_valid && let Some(limit) = limit_against_exit(desk.view(), intent, overlap, reasons) {
         change_incidents(desk, PositionKey::of(intent), |incidents| incidents.refused_exit = Some(limit));
     }
+}
+
+/// Records that `long_only` has refused a stop or a sale. A bot that keeps trying has missed the end of its
+/// trade, as after a flatten. No watch can show that, because the position may be closed.
+pub(super) fn note_excess_sale(desk: &mut DeskMut<'_>, intent: &Intent, reasons: &[Reason]) {
+    let is_excess = reasons.iter().any(|reason| matches!(reason, Reason::LongOnly { .. }));
+    let is_fenced = reasons.iter().any(Reason::is_about_lease);
+    if !is_excess || is_fenced || desk.clock.level < level::STAND_IN_STOPS {
+        return;
+    }
+
+    // The refusal continues the series of recent ones, or begins a new series.
+    let now = desk.clock.now;
+    change_incidents(desk, PositionKey::of(intent), |incidents| {
+        let recent =
+            incidents.excess_sales.filter(|sales| now < sales.last_at.plus_ms(FAILED_EXITS_SHOWN_MS));
+        let first_at = recent.map_or(now, |sales| sales.first_at);
+        incidents.excess_sales = Some(ExcessSales { first_at, last_at: now });
+    });
 }
 
 /// Returns the first limit among the reasons that an order would pass with `limit_exits = false`.
@@ -92,6 +112,7 @@ pub(super) fn note_authorized(desk: &mut DeskMut<'_>, order: OrderId) {
     let replaces_stop = class == Class::ProtectiveStop && !desk.view().is_under_protection(&key.account);
     change_incidents(desk, key, |incidents| {
         incidents.refused_exit = incidents.refused_exit.filter(|_| !class.is_exit());
+        incidents.excess_sales = incidents.excess_sales.filter(|_| !class.is_exit());
         incidents.canceled_stop = incidents.canceled_stop.filter(|_| !replaces_stop);
         incidents.failed_stop = incidents.failed_stop.filter(|_| !replaces_stop);
     });

@@ -7,12 +7,13 @@
 
 use super::{Counted, PositionStops, position_stops, watches};
 use crate::desk::{DeskMut, DeskView};
-use crate::level;
+use crate::limits::{STAND_IN_WAIT_MS, UNCOVERED_MS_MAX};
 use crate::orders::order::Sender;
 use crate::orders::table::Row;
 use crate::orders::{Intent, Order, OrderId, Reason, Side, StopKind};
 use crate::trading::protection::{OwedStop, StopEnd, StopTerms};
 use crate::trading::{CheckContext, Market, Overlap, PositionKey, Total};
+use crate::{LogTime, level};
 
 // The beginning of a debt.
 
@@ -60,24 +61,57 @@ pub(super) fn note_unsent_order(desk: &mut DeskMut<'_>, order: &Order) {
     }
 }
 
-/// Follows the fills of an entry. While an obstacle lasts, its bot cannot enlarge its stop.
+/// Follows the fills of an entry, after which its bot must enlarge its stop.
 pub(super) fn note_fills(desk: &mut DeskMut<'_>, before: &Order, order: &Order) {
     // The position grows with the trades, and a report of the filled quantity can come before them.
     let booked = |order: &Order| order.venue.filled().saturating_minus(order.venue.missing());
 
     let key = order.position_key();
     let is_filled_entry = booked(order) > booked(before)
-        && desk.view().protects(&key)
+        && can_be_owed(desk.view(), &key)
         && order.side() == Some(desk.risk().closing_side(&key).opposite());
-    if !is_filled_entry {
-        return;
+
+    if is_filled_entry && last_terms(desk.view(), &key).is_some() {
+        expect_next_stop(desk, &key);
+        owe_if_obstructed(desk, &key);
     }
+}
+
+/// Follows an authorised order. If it is a stop, the bot has had its turn, also if it covers only a part.
+pub(super) fn note_authorized(desk: &mut DeskMut<'_>, order: OrderId) {
+    let stop = desk.orders.get(order).filter(|order| order.may_be_stop_loss());
+    let Some(key) = stop.map(|stop| stop.position_key()) else { return };
+
+    if desk.trading.protection.watches.contains_key(&key) {
+        watches::change_watch(desk, &key, |watch| watch.next_stop_due_at = None);
+    }
+}
+
+/// Follows a command that may have begun an obstacle. A bot that was about to place its next stop may now be
+/// stuck with a refusal in another symbol, and never ask for it. One that has let [`UNCOVERED_MS_MAX`] pass
+/// wanted none.
+pub(super) fn note_obstacles(desk: &mut DeskMut<'_>) {
+    let is_recent = |due_at: LogTime| desk.clock.now < due_at.plus_ms(UNCOVERED_MS_MAX);
+    let watches = desk.trading.protection.watches.iter();
+    let expecting = watches.filter(|(_, watch)| watch.next_stop_due_at.is_some_and(is_recent));
+
+    for key in Vec::from_iter(expecting.map(|(key, _)| key.clone())) {
+        owe_if_obstructed(desk, &key);
+    }
+}
+
+fn expect_next_stop(desk: &mut DeskMut<'_>, key: &PositionKey) {
+    let now = desk.clock.now;
+    watches::change_watch(desk, key, |watch| watch.next_stop_due_at = Some(now));
+}
+
+fn owe_if_obstructed(desk: &mut DeskMut<'_>, key: &PositionKey) {
+    let Some(terms) = last_terms(desk.view(), key) else { return };
 
     let wall_ms = desk.clock.wall_ms().unwrap_or_default();
     let request = CheckContext::new(desk.present(), Sender::Cluster, None, wall_ms);
-    let trader = order.intent().map(|intent| &intent.trader);
-    if !desk.risk().obstacles_to_exit(&key, trader, &request).is_empty() {
-        owe(desk, &key, None);
+    if !desk.risk().obstacles_to_exit(key, Some(&terms.trader), &request).is_empty() {
+        owe(desk, key, None);
     }
 }
 
@@ -95,7 +129,7 @@ fn owe(desk: &mut DeskMut<'_>, key: &PositionKey, asked: Option<StopTerms>) {
 
     // A bot that retries must neither hide the problem nor reset the backoff.
     let (since, attempts) = earlier.map_or((desk.clock.now, 0), |owed| (owed.since, owed.attempts));
-    let owed = OwedStop { terms, serial: desk.clock.serial, since, attempts };
+    let owed = OwedStop { terms, since, attempts };
     watches::change_watch(desk, key, |watch| watch.owed_stop = Some(owed));
 }
 
@@ -153,13 +187,13 @@ pub(crate) fn owing_positions(desk: DeskView<'_>) -> impl Iterator<Item = &Posit
     watches.filter(|(_, watch)| watch.owed_stop.is_some()).map(|(key, _)| key)
 }
 
-/// Returns whether the bot has canceled a stop since the debt arose, and its next order is still to come. A
-/// stand-in would only be in that order's way.
-pub(crate) fn awaits_bot(desk: DeskView<'_>, key: &PositionKey, owed: &OwedStop) -> bool {
+/// Returns whether the bot has just canceled a stop, and its next order is still to come. A stand-in would
+/// only be in that order's way.
+pub(crate) fn awaits_bot(desk: DeskView<'_>, key: &PositionKey, now: LogTime) -> bool {
     let ended = desk.trading.protection.watches.get(key).and_then(|watch| watch.ended_stop);
     let canceled =
         ended.filter(|stop| stop.end == StopEnd::ByBot).and_then(|stop| desk.orders.get(stop.order));
-    canceled.is_some_and(|stop| stop.cancels.first() > Some(&owed.serial))
+    canceled.is_some_and(|stop| now < stop.updated_at.plus_ms(STAND_IN_WAIT_MS))
 }
 
 /// Returns the part of a position that no stop covers, not even an unconfirmed one, and that can have one. On
@@ -196,11 +230,15 @@ pub(super) fn count_attempt(desk: &mut DeskMut<'_>, key: &PositionKey) {
     }
 }
 
-/// Follows the cancel of a stop. If it is an operator's, the position is meant to have none.
+/// Follows the cancel of a stop. A bot's precedes its next stop. After an operator's the position is meant to
+/// have none.
 pub(super) fn note_cancel(desk: &mut DeskMut<'_>, order: &Order, end: StopEnd) {
     let key = order.position_key();
-    if order.may_be_stop_loss() && end == StopEnd::ByOperator && owed_stop(desk.view(), &key).is_some() {
-        forget(desk, &key);
+    match end {
+        _ if !order.may_be_stop_loss() => {}
+        StopEnd::ByBot if can_be_owed(desk.view(), &key) => expect_next_stop(desk, &key),
+        StopEnd::ByOperator => forget(desk, &key),
+        _ => {}
     }
 }
 
@@ -221,11 +259,14 @@ pub(super) fn review_all(desk: &mut DeskMut<'_>) {
 
 /// Ends all debts after a restore, because the lost part of the log may have paid them.
 pub(super) fn forget_all(desk: &mut DeskMut<'_>) {
-    for key in Vec::from_iter(owing_positions(desk.view()).cloned()) {
+    for key in Vec::from_iter(desk.trading.protection.watches.keys().cloned()) {
         forget(desk, &key);
     }
 }
 
 fn forget(desk: &mut DeskMut<'_>, key: &PositionKey) {
-    watches::change_watch(desk, key, |watch| watch.owed_stop = None);
+    let watch = desk.trading.protection.watches.get(key);
+    if watch.is_some_and(|watch| watch.owed_stop.is_some() || watch.next_stop_due_at.is_some()) {
+        watches::change_watch(desk, key, |watch| (watch.owed_stop, watch.next_stop_due_at) = (None, None));
+    }
 }

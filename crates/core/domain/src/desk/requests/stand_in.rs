@@ -81,7 +81,7 @@ fn due_step(desk: DeskView<'_>, key: &PositionKey, present: TermAndTime) -> Opti
     let is_due = owed.attempts < REINSTATEMENTS_MAX
         && own_stops.len() < STAND_INS_MAX
         && !desk.is_dust(key, quantity_to_place(desk, key).into())
-        && !protection::awaits_bot(desk, key, owed)
+        && !protection::awaits_bot(desk, key, present.now)
         && !is_held_back(desk, key, &owed.terms, present);
     is_due.then_some(StandInStep::Place { attempts: owed.attempts })
 }

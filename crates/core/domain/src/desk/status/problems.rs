@@ -15,7 +15,7 @@ use crate::orders::{OrderId, PositionSide, Side};
 use crate::trading::incident::{FailedStop, IgnoredPrice, Incidents};
 use crate::trading::protection::FailedExits;
 use crate::trading::{Configuration, Day, Holder, LimitKey, PositionKey, Total, TradingBlock, Unassigned};
-use crate::{AccountId, Asset, Decimal, Symbol, level};
+use crate::{AccountId, Asset, Decimal, LogTime, Symbol, level};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RiskProblem {
@@ -33,6 +33,10 @@ pub enum RiskProblem {
     ExitsFailing {
         position: PositionKey,
         cause: Text,
+    },
+    /// A bot keeps trying to sell more than its position, which may be closed.
+    ExcessSales {
+        position: PositionKey,
     },
     StopLost {
         position: PositionKey,
@@ -195,21 +199,34 @@ fn lasting_incidents(desk: DeskView<'_>, position: &PositionKey, incidents: &Inc
     problems
 }
 
-/// Returns the positions whose exits keep failing, without those for which a problem names the limit
-/// already.
+/// Returns the positions whose exits keep failing, each once, and without those for which a problem names the
+/// limit already.
 fn failing_exits(desk: DeskView<'_>, known: &[RiskProblem]) -> Vec<RiskProblem> {
-    let mut problems = Vec::new();
-    for (key, watch) in &desk.trading.protection.watches {
-        let Some(FailedExits { first_at, last_at, cause, .. }) = &watch.failed_exits else { continue };
+    let is_lasting = |first_at: LogTime, last_at: LogTime| {
+        first_at.plus_ms(EXITS_FAILING_MS_MAX) <= last_at
+            && desk.clock.now < last_at.plus_ms(FAILED_EXITS_SHOWN_MS)
+    };
 
-        let is_lasting = first_at.plus_ms(EXITS_FAILING_MS_MAX) <= *last_at;
-        let is_recent = desk.clock.now < last_at.plus_ms(FAILED_EXITS_SHOWN_MS);
-        let is_named = |problem: &RiskProblem| matches!(problem, RiskProblem::ExitRefused { position, .. } if position == key);
-        if is_lasting && is_recent && !known.iter().any(is_named) {
-            problems.push(RiskProblem::ExitsFailing { position: key.clone(), cause: cause.clone() });
+    let mut problems = BTreeMap::new();
+    for (key, incidents) in &desk.trading.incidents {
+        if incidents.excess_sales.is_some_and(|sales| is_lasting(sales.first_at, sales.last_at)) {
+            problems.insert(key, RiskProblem::ExcessSales { position: key.clone() });
         }
     }
-    problems
+    for (key, watch) in &desk.trading.protection.watches {
+        if let Some(FailedExits { first_at, last_at, cause, .. }) = &watch.failed_exits
+            && is_lasting(*first_at, *last_at)
+        {
+            problems.insert(key, RiskProblem::ExitsFailing { position: key.clone(), cause: cause.clone() });
+        }
+    }
+
+    for problem in known {
+        if let RiskProblem::ExitRefused { position, .. } = problem {
+            problems.remove(position);
+        }
+    }
+    problems.into_values().collect()
 }
 
 /// Returns the stops that `long_only` would refuse today. Unassigned trades and stranded orders are

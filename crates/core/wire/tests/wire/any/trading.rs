@@ -20,7 +20,7 @@ use domain::trading::configuration::{Configuration, Day, Draft, Problem, Revisio
 use domain::trading::counters::{Counters, LastTrade, NotionalKey};
 use domain::trading::delayed_switch::{DelayedSwitch, Releases};
 use domain::trading::failures::{Failures, Streak};
-use domain::trading::incident::{FailedStop, IgnoredPrice, Incidents};
+use domain::trading::incident::{ExcessSales, FailedStop, IgnoredPrice, Incidents};
 use domain::trading::lease_loss::{Grant, LeaseLoss};
 use domain::trading::ledger::{Ledger, LedgerEntry, Ledgers};
 use domain::trading::limits::{Limits, MessageRate};
@@ -723,8 +723,11 @@ fn protection() -> BoxedStrategy<Protection> {
             working_type,
         },
     );
-    let owed = (terms, serial(), time(), any::<u32>())
-        .prop_map(|(terms, serial, since, attempts)| OwedStop { terms, serial, since, attempts });
+    let owed = (terms, time(), any::<u32>()).prop_map(|(terms, since, attempts)| OwedStop {
+        terms,
+        since,
+        attempts,
+    });
     let watch = (
         select(&Side::ALL),
         option::of(ended),
@@ -732,17 +735,20 @@ fn protection() -> BoxedStrategy<Protection> {
         option::of(serial()),
         option::of(failed),
         btree_map(serial().prop_map(OrderId), pass, 0..3),
-        option::of(owed),
+        (option::of(owed), option::of(time())),
     )
         .prop_map(
-            |(side, ended_stop, uncovered_since, acknowledged, failed_exits, passes, owed_stop)| Watch {
-                side,
-                ended_stop,
-                uncovered_since,
-                acknowledged,
-                failed_exits,
-                passes,
-                owed_stop,
+            |(side, ended_stop, uncovered_since, acknowledged, failed_exits, passes, (owed_stop, due_at))| {
+                Watch {
+                    side,
+                    ended_stop,
+                    uncovered_since,
+                    acknowledged,
+                    failed_exits,
+                    passes,
+                    owed_stop,
+                    next_stop_due_at: due_at,
+                }
             },
         );
 
@@ -769,8 +775,11 @@ fn incidents() -> BoxedStrategy<Incidents> {
         .prop_map(|(order, reported, exchange, at)| IgnoredPrice { order, reported, exchange, at });
     let failed = (serial().prop_map(OrderId), time(), any::<bool>())
         .prop_map(|(order, at, is_protective)| FailedStop { order, at, is_protective });
-    (option::of(limit), option::of(price), option::of(serial().prop_map(OrderId)), option::of(failed))
-        .prop_map(|(refused_exit, ignored_price, canceled_stop, failed_stop)| Incidents {
+    let sales = (time(), time()).prop_map(|(first_at, last_at)| ExcessSales { first_at, last_at });
+    let canceled = serial().prop_map(OrderId);
+    (option::of(limit), option::of(price), option::of(canceled), option::of(failed), option::of(sales))
+        .prop_map(|(refused_exit, ignored_price, canceled_stop, failed_stop, excess_sales)| Incidents {
+            excess_sales,
             refused_exit,
             ignored_price,
             canceled_stop,
