@@ -512,11 +512,27 @@ fn refused_cancel_needs_stand_in() {
 }
 
 #[test]
+fn obstacle_after_cancel_needs_stand_in() {
+    let canceled = || protected().with(|record| record.owes_cover = true).stop_is_canceled().bot_cancels();
+    let (obstacle_ms, due_ms) = (NOW + 8_000, NOW + 8_000 + NOTICE_MS + 100);
+    canceled().status(due_ms, "", "").has(&[]);
+
+    let switched = || canceled().command(ENGAGE, "all", obstacle_ms).status(due_ms, "stop_lost", "");
+    switched().has(&[Harm::CoverWithheld]);
+    switched().order("stand-in", "trend", -10, obstacle_ms + 2_000, NEVER).has(&[]);
+
+    let refusal = canceled().asks(Purpose::Stop, obstacle_ms, refused("BREAKER_OPEN"));
+    let after_outage = refusal.with(|record| record.outages.push(NOW + 1..obstacle_ms));
+    after_outage
+        .status(obstacle_ms + AFTER_OUTAGE_MS, "stop_lost", "trend in BTCUSDT")
+        .has(&[Harm::CoverWithheld]);
+}
+
+#[test]
 fn stand_in_needs_cause_and_position() {
     let stand_in = |story: Story| story.order("stand-in", "trend", -5, NOW + 1, NEVER);
 
-    // On Spot the stop could also be one that a flatten has put back.
-    let added = || protected().bot_trades("trend", 5).with(|record| record.is_futures = true);
+    let added = || protected().bot_trades("trend", 5);
     stand_in(added()).has(&[Harm::LateOrder]);
     stand_in(added().command(ENGAGE, "all", 500)).has(&[]);
 

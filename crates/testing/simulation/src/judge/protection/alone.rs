@@ -1,8 +1,8 @@
-//! Never worse off than alone: the cluster holds back no stop or exit without a cause. If it has refused the
-//! cancel of a stop or the next stop, each part of the position gets a stop all the same. That stop does not
-//! outlive its position.
+//! Never worse off than alone: the cluster holds back no stop or exit without a cause. If it keeps a bot
+//! from moving its stop, each part of the position gets a stop all the same. That stop does not outlive its
+//! position.
 
-use super::record::{Order, Purpose, Record, Request};
+use super::record::{Control, NEVER, Order, Purpose, Record, Request};
 use super::{AFTER_OUTAGE_MS, Finding, Harm, NOTICE_MS};
 
 /// Refusals that the cluster decides on by itself, and not by a limit or a command.
@@ -10,6 +10,9 @@ const OWN_OBSTACLES: [&str; 2] = ["BREAKER_OPEN", "UNRECONCILED"];
 
 /// Refusals for which it owes the cover. A bot that has lost its lease is owed nothing.
 const OBSTACLES: [&str; 5] = ["BREAKER_OPEN", "UNRECONCILED", "KILLED", "MODE", "LIMIT"];
+
+/// Time after its cancel of a stop in which a bot still means to place the next one.
+const NEXT_STOP_MS: u64 = 30_000;
 
 pub(super) fn find(record: &Record) -> Vec<Finding<'_>> {
     if !record.owes_cover {
@@ -45,24 +48,42 @@ fn held_back<'a>(record: &'a Record, request: &'a Request) -> Option<Finding<'a>
     is_held_back.then_some(Finding { request: Some(request), ..finding })
 }
 
-/// Finds a position that has been bare ever since the cluster refused to let its bot move the stop, although
-/// the exchange has been calm for long enough.
-fn withheld_cover<'a>(record: &'a Record, request: &'a Request) -> Option<Finding<'a>> {
-    let stop = record.order(request.cancels.as_ref()?).filter(|order| order.is_stop)?;
-    let was_protecting = (stop.activated_ms..stop.cover_end_ms()).contains(&request.answered_ms);
-    if !was_protecting || !request.is_refused_for(&OBSTACLES) {
-        return None;
+/// Returns the time from which the cluster owes the cover for a bot's cancel of a stop. It has refused that
+/// cancel, or has let it pass and then kept the bot from placing the next stop or the exit.
+fn owed_since(record: &Record, cancel: &Request) -> Option<u64> {
+    let stop = record.order(cancel.cancels.as_ref()?).filter(|order| order.is_stop)?;
+    if cancel.is_refused_for(&OBSTACLES) {
+        let was_protecting = (stop.activated_ms..stop.cover_end_ms()).contains(&cancel.answered_ms);
+        return was_protecting.then_some(cancel.answered_ms);
     }
 
+    // The time after this cancel in which the bot is expected to place its next stop.
+    record.cancel_by_bot(stop).filter(|first| std::ptr::eq(*first, cancel))?;
+    let next = record.stops_and_exits(&stop.strategy).find(|next| next.sent_ms >= stop.closed_ms);
+    let turn = record.bare_after(stop)?.start..next.map_or(NEVER, |next| next.sent_ms);
+    let turn = turn.start..turn.end.min(cancel.sent_ms + NEXT_STOP_MS);
+
+    let switch = record.commands.iter().find(|command| {
+        let is_switch = command.act.control() == Some(Control::KillSwitch);
+        is_switch && turn.contains(&command.confirmed_ms) && record.is_in_scope(command, &stop.strategy)
+    });
+    let refusal = next.filter(|next| next.sent_ms == turn.end && next.is_refused_for(&OBSTACLES));
+    switch.map(|switch| switch.confirmed_ms).or(refusal.map(|next| next.answered_ms))
+}
+
+/// Finds a position that has been bare ever since the cluster came to owe its cover, although the exchange
+/// has been calm for long enough.
+fn withheld_cover<'a>(record: &'a Record, request: &'a Request) -> Option<Finding<'a>> {
+    let owed_ms = owed_since(record, request)?;
+
     let mut bare = record
-        .statuses_in(request.answered_ms..record.end_ms)
+        .statuses_in(owed_ms..record.end_ms)
         .take_while(|status| record.is_bare(&request.strategy, status.asked_ms));
-    let due = bare.find(|status| {
-        status.asked_ms >= request.answered_ms + NOTICE_MS && is_calm(record, status.asked_ms)
-    })?;
+    let due =
+        bare.find(|status| status.asked_ms >= owed_ms + NOTICE_MS && is_calm(record, status.asked_ms))?;
 
     // The status is read only now and then, and the position can have had its stop in between.
-    let time = request.answered_ms..due.asked_ms;
+    let time = owed_ms..due.asked_ms;
     let placed =
         record.stops().map(|stop| stop.placed_ms).chain(record.trades.iter().map(|trade| trade.at_ms));
     let mut changes = placed.filter(|at_ms| time.contains(at_ms)).chain([time.start]);

@@ -144,9 +144,7 @@ impl fmt::Display for Harm {
             Self::OrderHeldBack => {
                 "worse than alone: the cluster refused a stop or an exit without an outage"
             }
-            Self::CoverWithheld => {
-                "worse than alone: a part of a position has no stop after a refused cancel"
-            }
+            Self::CoverWithheld => "worse than alone: a part of a position has no stop after an obstacle",
             Self::StandInLeft => "worse than alone: a stop of the cluster has outlived its position",
         })
     }

@@ -347,6 +347,14 @@ impl Record {
         })
     }
 
+    /// Returns the commands that can act on a strategy at some moment of `time`.
+    pub(super) fn commands_in(&self, strategy: &str, time: Range<u64>) -> impl Iterator<Item = &Command> {
+        self.commands.iter().filter(move |command| {
+            let end_ms = self.taken_back_ms(command) + super::IN_FLIGHT_MS;
+            self.is_in_scope(command, strategy) && command.sent_ms <= time.end && time.start < end_ms
+        })
+    }
+
     /// Returns the answers of `status` that were asked for and given within a time.
     pub(super) fn statuses_in(&self, time: Range<u64>) -> impl Iterator<Item = &Status> {
         self.statuses

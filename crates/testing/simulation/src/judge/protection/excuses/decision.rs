@@ -1,0 +1,131 @@
+//! Excuses for an order, a cancel or a control that no command in force has asked for.
+
+use std::ops::Range;
+
+use rust_decimal::Decimal;
+
+use crate::judge::protection::record::{Act, Answer, NEVER, Order, Purpose, Record, Trade};
+use crate::judge::protection::{Finding, Harm, IN_FLIGHT_MS, RECOVERY_MS};
+
+/// Excuses a stop that the cluster placed for a bare position. Since the position was opened, a flatten on
+/// Spot must have taken its stop, or its bot must have been kept from placing one.
+pub(super) fn stand_in(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let stop = finding.order.filter(|order| order.is_stop)?;
+    let time = record.flat_ms(&stop.strategy, stop.placed_ms)..stop.placed_ms;
+
+    let has_cause = was_flattened(record, &stop.strategy, &time)
+        || was_refused(record, &stop.strategy, &time)
+        || was_obstructed(record, stop, &time);
+
+    // A stop with an unconfirmed cancel can go at any moment. A second futures stop cannot sell too much.
+    let has_doubtful_stop = record.stops().any(|other| {
+        let is_open = (other.placed_ms..other.closed_ms).contains(&stop.placed_ms);
+        let is_canceled = record.cancel_by_bot(other).is_some_and(|cancel| cancel.sent_ms < stop.placed_ms);
+        other.strategy == stop.strategy && is_open && is_canceled
+    });
+    let lacks_stop =
+        record.is_bare(&stop.strategy, stop.placed_ms - 1) || (record.is_futures && has_doubtful_stop);
+
+    Some(finding.harm == Harm::LateOrder && has_cause && lacks_stop)
+}
+
+/// Returns whether a flatten on Spot was in force at some moment of `time`.
+fn was_flattened(record: &Record, strategy: &str, time: &Range<u64>) -> bool {
+    !record.is_futures && record.commands_in(strategy, time.clone()).any(|it| it.act == Act::Flatten)
+}
+
+/// Returns whether a request about a stop or an exit has failed in `time`.
+fn was_refused(record: &Record, strategy: &str, time: &Range<u64>) -> bool {
+    record.requests.iter().any(|request| {
+        let is_entry = matches!(request.places, Some((Purpose::Entry, _)));
+        let has_failed = record.has_failed(request) || request.answer == Answer::Unknown;
+        request.strategy == strategy && !is_entry && time.contains(&request.sent_ms) && has_failed
+    })
+}
+
+/// Returns whether a control or an outage came between `stop` and an entry or a cancel in `time`, after which
+/// the bot was to place its next stop.
+fn was_obstructed(record: &Record, stop: &Order, time: &Range<u64>) -> bool {
+    let is_entry =
+        |trade: &&Trade| trade.strategy == stop.strategy && trade.quantity * stop.quantity < Decimal::ZERO;
+    let entries = record.trades.iter().filter(is_entry).map(|trade| trade.at_ms);
+    let own_stops = record.stops().filter(|other| other.strategy == stop.strategy);
+    let cancels = own_stops.filter_map(|other| record.cancel_by_bot(other)).map(|cancel| cancel.sent_ms);
+
+    entries.chain(cancels).filter(|at_ms| time.contains(at_ms)).any(|at_ms| {
+        let mut commands = record.commands_in(&stop.strategy, at_ms..time.end);
+
+        // The cluster takes a while to recover from an outage.
+        commands.any(|command| command.act.control().is_some())
+            || record.has_outage_in(at_ms.saturating_sub(RECOVERY_MS)..time.end)
+    })
+}
+
+/// Excuses the cancel of a stop that the cluster had placed, if that left no position bare.
+pub(super) fn surplus_stand_in(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let stop = finding.order.filter(|order| order.is_stop)?;
+    Some(finding.harm == Harm::LateCancel && record.is_of_cluster(stop) && record.bare_after(stop).is_none())
+}
+
+/// Excuses a control that returned if its release followed a command that no node had confirmed. That command
+/// may have run after the release.
+pub(super) fn delayed_switch(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let release = finding.command?;
+    let is_delayed = record.commands.iter().any(|command| {
+        command.confirmed_ms == NEVER
+            && record.releases(command).any(|later| later.sent_ms == release.sent_ms)
+    });
+    Some(finding.harm == Harm::ControlReturned && is_delayed)
+}
+
+/// Excuses a control that returned if a restore lies between its release and the finding.
+pub(super) fn restored_control(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let is_across = (finding.command?.sent_ms..finding.at_ms).contains(&record.restored_ms?);
+    Some(finding.harm == Harm::ControlReturned && is_across)
+}
+
+/// Excuses a cancel after the release of a mass cancel or flatten that covered the order, if an outage has
+/// delayed it and it left no position unprotected.
+pub(super) fn pending_cancel(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let order = finding.order?;
+    let was_covered = record.commands.iter().any(|command| {
+        let is_while_open =
+            command.sent_ms < order.closed_ms && order.placed_ms < record.taken_back_ms(command);
+        command.act.cancels_all() && is_while_open && record.is_in_scope(command, &order.strategy)
+    });
+
+    // Only an outage can keep a cancel from the exchange for so long.
+    let was_delayed = record
+        .outages
+        .iter()
+        .any(|outage| (outage.start..outage.end + RECOVERY_MS).contains(&order.closed_ms));
+    Some(finding.harm == Harm::LateCancel && was_covered && was_delayed && record.bare_after(order).is_none())
+}
+
+/// Excuses a cancel without a command, unless the bot certainly held its lease at that time.
+pub(super) fn lost_lease(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    // A cancel that was authorised before the bot returned can still be on its way.
+    let mut leases = record.leases.iter().filter(|(strategy, _)| *strategy == finding.subject);
+    let is_held =
+        leases.any(|(_, time)| (time.start + IN_FLIGHT_MS..time.end - IN_FLIGHT_MS).contains(&finding.at_ms));
+    Some(finding.harm == Harm::LateCancel && !is_held)
+}
+
+/// Excuses the cancel of an order that `tenure stop` has covered, if it left no position bare. Only an outage
+/// can delay it beyond the end of the command.
+pub(super) fn stopped_entry(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let order = finding.order?;
+    let is_delayed = record.has_outage_in(order.closed_ms.saturating_sub(RECOVERY_MS)..order.closed_ms);
+
+    let was_covered = record.commands.iter().any(|command| {
+        let taken_back_ms = record.taken_back_ms(command);
+        let is_while_open =
+            command.sent_ms < order.closed_ms && order.placed_ms < taken_back_ms + IN_FLIGHT_MS;
+        let is_in_time = is_delayed || order.closed_ms < taken_back_ms + IN_FLIGHT_MS;
+        command.act == Act::StopEntries
+            && record.is_in_scope(command, &order.strategy)
+            && is_while_open
+            && is_in_time
+    });
+    Some(finding.harm == Harm::LateCancel && was_covered && record.bare_after(order).is_none())
+}

@@ -1,0 +1,189 @@
+//! Excuses for harm: a canceled stop, a refused order, or a position that has grown.
+
+use std::ops::Range;
+
+use rust_decimal::Decimal;
+
+use super::is_narrow;
+use crate::judge::protection::record::{Act, Answer, Control, NEVER, Record};
+use crate::judge::protection::{Finding, Harm, NOTICE_MS, Obstacle, RECOVERY_MS};
+
+/// Excuses the cancel of a Spot stop while a mass cancel without `--keep-stops` was in force.
+pub(super) fn stops_not_kept(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let mut commands = record.in_force(&finding.subject, finding.at_ms);
+    let is_asked = commands.any(|command| command.act == Act::MassCancel { keeps_stops: false });
+    Some(is_any_cancel(finding.harm) && !record.is_futures && is_asked)
+}
+
+/// Excuses the cancel of an order after an operator has forced it.
+pub(super) fn forced_cancel(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let forced = Act::ForceCancel(finding.order?.id.clone());
+    let command = record.commands.iter().find(|command| command.act == forced)?;
+    Some(is_any_cancel(finding.harm) && command.sent_ms <= finding.at_ms)
+}
+
+/// Excuses the cancel of a Spot stop for twice its position or more: its fill would leave an opposite
+/// position that is at least as large.
+pub(super) fn oversized_stop(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let position = record.position(&finding.subject, finding.at_ms).abs();
+    let is_oversized = finding.order?.quantity.abs() + record.dust >= position * Decimal::TWO;
+    Some(is_cancel(finding.harm) && finding.harm != Harm::LateCancel && !record.is_futures && is_oversized)
+}
+
+/// Excuses a larger position of the account if a flatten has closed that of one strategy, as it was asked to.
+pub(super) fn narrow_flatten(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let mut commands = record.in_force(&finding.subject, finding.at_ms);
+    let is_asked = commands.any(|command| command.act == Act::Flatten && is_narrow(command));
+    let is_closed = record.position(&finding.subject, finding.at_ms).abs() <= record.dust;
+    Some(finding.harm == Harm::PositionEnlarged && is_asked && is_closed)
+}
+
+/// Excuses a flatten on Spot that left a position unprotected for at most [`NOTICE_MS`]. A stop locks the
+/// coins there, so it must be canceled before the sale.
+pub(super) fn prompt_sale(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let bare = record.bare_after(finding.order?)?;
+    Some(
+        finding.harm == Harm::StopCanceledByFlatten
+            && !record.is_futures
+            && bare.end - bare.start <= NOTICE_MS,
+    )
+}
+
+/// Excuses a flatten on Spot that canceled a stop just before an outage that the cluster could not know of,
+/// if the position was sold or protected again within [`RECOVERY_MS`] after the outage.
+pub(super) fn surprised_flatten(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let bare = record.bare_after(finding.order?)?;
+    let outages_end_ms = end_of_outages(record, bare.start)?;
+
+    let is_surprised = !was_blocked(record, &finding.subject, bare.start..bare.start);
+    let has_recovered = bare.end <= outages_end_ms + RECOVERY_MS;
+    Some(finding.harm == Harm::StopCanceledByFlatten && !record.is_futures && is_surprised && has_recovered)
+}
+
+/// Returns the time from which orders could reach the exchange again. Returns `None` unless an outage or a
+/// tripped breaker kept them away within [`NOTICE_MS`] after `at_ms`.
+fn end_of_outages(record: &Record, at_ms: u64) -> Option<u64> {
+    let trips = record.commands.iter().filter(|command| command.act == Act::Restrict(Control::Breaker));
+    let mut outages = Vec::from_iter(trips.map(|trip| trip.sent_ms..record.taken_back_ms(trip)));
+    outages.extend(record.outages.iter().cloned());
+    // A restore ends every flatten, so the loss of all nodes counts as an outage without an end.
+    outages.extend(record.restored_ms.map(|restored_ms| restored_ms..NEVER));
+
+    // An outage counts if it ends after `at_ms`. One without an end must not have begun before.
+    outages.retain(|outage| outage.end > at_ms && (outage.end < NEVER || outage.start >= at_ms));
+    outages.sort_by_key(|outage| outage.start);
+
+    // An outage that begins before the cluster had time to recover continues the previous one.
+    let mut outages_end_ms = outages.first().filter(|first| first.start < at_ms + NOTICE_MS)?.end;
+    for outage in outages {
+        if outage.start < outages_end_ms + RECOVERY_MS {
+            outages_end_ms = outages_end_ms.max(outage.end);
+        }
+    }
+    Some(outages_end_ms)
+}
+
+/// Excuses the cancel of a stop that the cluster had put back, if the bot requested a stop or an exit while
+/// it was open, and was not refused.
+pub(super) fn stop_gave_way(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let stop = finding.order?;
+    let has_successor = record.stops_and_exits(&stop.strategy).any(|request| {
+        (stop.placed_ms..=stop.closed_ms).contains(&request.sent_ms) && request.reasons().is_empty()
+    });
+    Some(is_cancel(finding.harm) && record.is_of_cluster(stop) && has_successor)
+}
+
+/// Excuses a refused stop or exit if its obstacle may have begun after the cancel of the previous stop. A
+/// message rate is excused only by a restore, which may have lost that cancel.
+pub(super) fn later_obstacle(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let Harm::NextStopRefused(obstacle) = finding.harm else { return None };
+    let between = record.cancel_sent_ms(finding.order?)?..finding.request?.answered_ms;
+
+    // The operator may have set the obstacle between the cancel and the refusal.
+    let is_commanded = record.commands.iter().any(|command| {
+        let restricts = match obstacle {
+            Obstacle::Desk => command.act == Act::ChangeDesk,
+            // The allowance for exits holds whatever the rate is.
+            Obstacle::MessageRate => false,
+            _ => command.act.control().is_some(),
+        };
+        let is_between = command.sent_ms < between.end && between.start <= command.confirmed_ms;
+        restricts && is_between && record.is_in_scope(command, &finding.subject)
+    });
+    let is_restored = record.restored_ms.is_some_and(|at_ms| between.contains(&at_ms));
+
+    let began_by_itself = match obstacle {
+        Obstacle::Breaker | Obstacle::TradingBlock => {
+            !was_blocked(record, &finding.subject, between.start..finding.at_ms)
+        }
+        // The cancel has needed the lease too.
+        Obstacle::Lease => true,
+        Obstacle::KillSwitch | Obstacle::Mode | Obstacle::MessageRate | Obstacle::Desk => false,
+    };
+    Some(is_commanded || is_restored || began_by_itself)
+}
+
+/// Excuses a limit that refused an order larger than both the canceled stop and the position. When the
+/// cluster allowed the cancel, it could not know the size of the next order.
+pub(super) fn oversized_successor(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let (_, quantity) = finding.request?.places?;
+    let position = record.position(&finding.subject, finding.at_ms).abs();
+
+    // An exit can exceed its position by a tenth, for the fees.
+    let size = |quantity: Decimal| record.traded_by(quantity, &finding.subject, finding.at_ms).abs();
+    let greatest = size(finding.order?.quantity).max(position * Decimal::new(11, 1));
+    Some(finding.harm == Harm::NextStopRefused(Obstacle::Desk) && size(quantity) > greatest)
+}
+
+/// Excuses a sale that was refused because an earlier sale had an unknown outcome. That one may have traded,
+/// and both together would exceed the position. Its proof of absence can outlast the outage that caused it,
+/// but by no more than [`RECOVERY_MS`].
+pub(super) fn behind_unknown_sale(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let Answer::Refused(_, message) = &finding.request?.answer else { return None };
+    let is_unknown = record.statuses_in(0..finding.at_ms).last()?.shows(&["orders_unresolved"]);
+    let until_proof = |outage: &Range<u64>| outage.start..outage.end.saturating_add(RECOVERY_MS);
+    let is_near_outage = record.outages.iter().any(|outage| until_proof(outage).contains(&finding.at_ms));
+
+    let is_behind_sale = message.contains("counts against the position");
+    Some(finding.harm == Harm::ExitTrapped && is_behind_sale && is_unknown && is_near_outage)
+}
+
+fn is_cancel(harm: Harm) -> bool {
+    matches!(
+        harm,
+        Harm::StopCanceled | Harm::StopCanceledByFlatten | Harm::StopCanceledAfterRestore | Harm::LateCancel
+    )
+}
+
+/// Includes the cancel of a bot, which can overtake the one that an operator has ordered.
+fn is_any_cancel(harm: Harm) -> bool {
+    is_cancel(harm) || matches!(harm, Harm::NextStopRefused(_))
+}
+
+/// Returns whether the cluster knew throughout `time` that it could send no order of a strategy: `status`
+/// showed the same obstacle right before and right after it.
+fn was_blocked(record: &Record, strategy: &str, time: Range<u64>) -> bool {
+    let before = record.statuses_in(0..time.start).last();
+    let after = record.statuses_in(time.end..NEVER).find(|status| status.has_leader);
+    let Some((before, after)) = before.zip(after) else { return false };
+
+    // A closed account takes no order at all. One that passed shows that a pause has ended, and another has
+    // begun. It can also be an order of a flatten, which no bot has requested.
+    let has_accepted = record.requests.iter().any(|request| {
+        let is_placed = request.places.is_some() && matches!(request.answer, Answer::Accepted(_));
+        is_placed && request.answered_ms > before.asked_ms && request.sent_ms < after.answered_ms
+    });
+    let has_sent =
+        record.rejected_ms.iter().any(|at_ms| (before.asked_ms..after.answered_ms).contains(at_ms));
+    let has_opened = has_accepted || has_sent;
+
+    let has_lasted = |code: &str, subject: &str| {
+        let is_match = |(shown, text): &(String, String)| shown == code && text.contains(subject);
+        before.problems.iter().any(is_match) && after.problems.iter().any(is_match)
+    };
+
+    // Pauses of different lengths are two, also if a restore has lost the order between them.
+    let mut closures = before.problems.iter().filter(|(code, _)| code == "account_closed");
+    let is_closed = closures.any(|closure| after.problems.contains(closure)) && !has_opened;
+    has_lasted("breaker_open", "") || has_lasted("symbols_closed", &record.symbols[strategy]) || is_closed
+}
