@@ -5,7 +5,8 @@
 //! Exchanges count the requests of an address, whatever account they are about, and block an address that
 //! asks too much. Orders and cancels are never held back here. Each [`Priority`] may fill the window's limit
 //! up to its own share, counting everything that the address has used. So work that can wait leaves room for
-//! a take-over at any second of the window.
+//! a take-over at any second of the window. Weight that is kept to the end is lost, so in the window's last
+//! seconds the shares of bots and of routine work rise.
 //!
 //! A *relayed* read is one that the leader signs and sends for the bot of a strategy.
 
@@ -19,6 +20,7 @@ use crate::limits::{
     THROTTLED_SHOWN_MS, WEIGHT_AT_ONCE_PERCENT, WEIGHT_BACKGROUND_PERCENT, WEIGHT_BOT_HOLDINGS_PERCENT,
     WEIGHT_COMPARISON_PERCENT, WEIGHT_OF_STRATEGY_PERCENT_MIN, WEIGHT_RELAYED_PERCENT,
     WEIGHT_ROUTINE_PERCENT, WEIGHT_SWEEP_PERCENT, WEIGHT_TAKE_OVER_PERCENT, WEIGHT_URGENT_PERCENT,
+    WEIGHT_WINDOW_CLOSING_PARTS,
 };
 
 /// Urgency of a query, the lowest first.
@@ -85,7 +87,7 @@ impl Budget {
         weight_budget: WeightBudget,
     ) -> Option<Reservation<'_>> {
         let (mut spent, elapsed_ms) = self.spent(now_ms, weight_budget);
-        if !spent.has_room(cost, priority, weight_budget) {
+        if !spent.has_room(cost, priority.share(weight_budget, elapsed_ms), weight_budget.used) {
             return None;
         }
 
@@ -115,7 +117,7 @@ impl Budget {
         now_ms: i64,
         weight_budget: WeightBudget,
     ) -> Option<Reservation<'_>> {
-        let (mut spent, _) = self.spent(now_ms, weight_budget);
+        let (mut spent, elapsed_ms) = self.spent(now_ms, weight_budget);
 
         // The exchange counts an addition of margin as less than its cost here.
         let relayed: u64 = spent.relayed.values().sum();
@@ -123,7 +125,7 @@ impl Budget {
 
         let priority = if guards_position { Priority::BotHoldings } else { Priority::Relayed };
         let kept = spent.kept_for_others(strategy, running, weight_budget);
-        if !spent.has_room(cost + kept, priority, WeightBudget { used, ..weight_budget }) {
+        if !spent.has_room(cost + kept, priority.share(weight_budget, elapsed_ms), used) {
             spent.throttled_ms.insert(strategy.clone(), now_ms);
             return None;
         }
@@ -172,14 +174,29 @@ impl Spent {
         if unused(strategy) > 0 { 0 } else { running.iter().map(unused).sum() }
     }
 
-    /// Returns whether the address stays within the share of a priority after a query of this cost.
-    fn has_room(&self, cost: u64, priority: Priority, weight_budget: WeightBudget) -> bool {
-        u64::from(weight_budget.used) + self.in_flight + cost <= share_of(weight_budget, priority.percent())
+    /// Returns whether an address that has `used` some weight stays within `share` after a query of this
+    /// cost.
+    fn has_room(&self, cost: u64, share: u64, used: u32) -> bool {
+        u64::from(used) + self.in_flight + cost <= share
     }
 }
 
 impl Priority {
-    /// Returns the share of the window's limit up to which queries of this priority are sent.
+    /// Returns the weight up to which queries of this priority are sent, `elapsed_ms` into the window.
+    fn share(self, weight_budget: WeightBudget, elapsed_ms: u64) -> u64 {
+        let share = share_of(weight_budget, self.percent());
+        if self < Self::Relayed {
+            return share;
+        }
+
+        // What is kept for urgent queries shrinks with the time in which they can still need it.
+        let kept = share_of(weight_budget, WEIGHT_URGENT_PERCENT).saturating_sub(share);
+        let closing_ms = (window_ms(weight_budget) / WEIGHT_WINDOW_CLOSING_PARTS).max(1);
+        let left_ms = (window_ms(weight_budget) - elapsed_ms).min(closing_ms);
+        share + kept * (closing_ms - left_ms) / closing_ms
+    }
+
+    /// Returns its share of the limit until the window closes.
     fn percent(self) -> u64 {
         match self {
             Self::Sweep => WEIGHT_SWEEP_PERCENT,
@@ -261,6 +278,16 @@ mod tests {
         assert_eq!(relayed(&budget, HISTORY, "bot", &["bot"], 0), 240, "80 % of the limit");
         assert_eq!(relayed(&budget, POSITIONS, "bot", &["bot"], 4_800), 60, "5 % more for its positions");
         assert!(admitted(&budget, Priority::Comparison, 60_000, 5_100) > 0);
+    }
+
+    #[test]
+    fn reserve_shrinks_as_window_closes() {
+        let admitted = |priority, now_ms| admitted(&Budget::default(), priority, now_ms, 4_800);
+        assert_eq!([50_000, 55_000, 59_999].map(|now_ms| admitted(Priority::Relayed, now_ms)), [0, 22, 44]);
+
+        // Urgent queries and a take-over stay ahead, and work that can wait gets nothing.
+        let others = [Priority::Background, Priority::Urgent, Priority::TakeOver];
+        assert_eq!(others.map(|priority| admitted(priority, 59_999)), [0, 45, 51]);
     }
 
     #[test]

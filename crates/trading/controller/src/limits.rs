@@ -75,6 +75,11 @@ pub const WEIGHT_ROUTINE_PERCENT: u64 = 90;
 pub const WEIGHT_URGENT_PERCENT: u64 = 95;
 pub const WEIGHT_TAKE_OVER_PERCENT: u64 = 97;
 
+/// A window *closes* in the last of this many parts, which is 10 s of a minute. The shares from
+/// [`WEIGHT_RELAYED_PERCENT`] on then rise evenly to [`WEIGHT_URGENT_PERCENT`], because a take-over that
+/// finds too little room can wait for the next window.
+pub const WEIGHT_WINDOW_CLOSING_PARTS: u64 = 6;
+
 /// Part of the rate limit that all regular comparisons use at most. Their interval grows beyond 10 accounts
 /// at Binance Spot, and beyond 4 at its futures.
 pub const COMPARISON_LOAD_PERCENT: u64 = 34;

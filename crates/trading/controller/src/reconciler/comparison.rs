@@ -33,7 +33,7 @@ use crate::budget::Priority;
 use crate::identity::Identity;
 use crate::limits::{
     COMPARE_INTERVAL, COMPARE_INTERVAL_IN_DOUBT, COMPARE_INTERVAL_POLLING, COMPARISON_LOAD_PERCENT,
-    REPORTS_PER_STEP_MAX, RETRY_PAUSE_MAX, SUBSCRIBE_WAIT,
+    POLL_INTERVAL, POLL_LOAD_PERCENT, REPORTS_PER_STEP_MAX, RETRY_PAUSE_MAX, SUBSCRIBE_WAIT,
 };
 
 const QUERIES: [ReadKind<'static>; 2] = [ReadKind::Holdings, ReadKind::OpenOrders];
@@ -201,6 +201,28 @@ impl Reconciler<'_> {
                 backoff(pause, RETRY_PAUSE_MAX)
             };
             sleep(pause).await;
+
+            if error.signal == Signal::Failing {
+                self.until_holdings_are_answered(priority).await;
+            }
+        }
+    }
+
+    /// Waits for the end of an outage with the lightest query of a comparison. Whole ones would use up the
+    /// minute's weight, and the circuit breaker could not close before the next minute.
+    async fn until_holdings_are_answered(&self, priority: Priority) {
+        let exchange = self.handle.exchange();
+        let accounts = self.controller.accounts_at(exchange).len();
+        let interval = exchange.shortest_interval(&[ReadKind::Holdings], accounts, POLL_LOAD_PERCENT);
+
+        while let Ok(reservation) = self.reserve(&[ReadKind::Holdings], priority) {
+            let answer = self.query_counted(self.handle.adapter.holdings()).await;
+            drop(reservation);
+
+            if !answer.is_err_and(|error| error.signal == Signal::Failing) {
+                return;
+            }
+            sleep(interval.clamp(POLL_INTERVAL, RETRY_PAUSE_MAX)).await;
         }
     }
 

@@ -6,6 +6,7 @@
 //!
 //! Orders, cancels and queries have separate connections, so that one kind cannot block another.
 
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
 
 use backon::{ExponentialBuilder, Retryable};
@@ -54,6 +55,8 @@ pub(crate) struct Transport {
     pub(super) clock: ExchangeClock,
     breaker: OnceLock<Weak<dyn Breaker>>,
     pub(super) weight: WeightCounter,
+    /// Whether the last query has ended with a failure of the exchange.
+    is_failing: AtomicBool,
     /// All REST requests that were sent, or for which no connection could be opened.
     pub(super) requests: Requests,
 }
@@ -86,6 +89,7 @@ impl Transport {
             clock: ExchangeClock::new(steady_ms),
             breaker: OnceLock::new(),
             weight: WeightCounter::new(api.weight_per_minute()),
+            is_failing: AtomicBool::new(false),
             requests: Requests::default(),
         }
     }
@@ -133,16 +137,23 @@ impl Transport {
     /// No answer, or one that shows a failure of the exchange, such as a 5xx, is retried, which is safe
     /// because a query changes nothing. It becomes an error after [`READ_RETRIES`] retries. A query that this
     /// node holds back, or whose answer is too large, fails at once.
+    ///
+    /// After such an error the queries have no retries, until one is answered. Failed requests weigh too, so
+    /// retries throughout an outage would use up the weight that its end needs.
     pub(super) async fn get(
         &self,
         path: &str,
         query: &Query<'_>,
         key: Option<&KeySlot>,
     ) -> Result<Reply, ReadError> {
-        let backoff =
-            ExponentialBuilder::default().with_min_delay(READ_RETRY_PAUSE).with_max_times(READ_RETRIES);
+        let retries = if self.is_failing.load(Ordering::Relaxed) { 0 } else { READ_RETRIES };
+        let backoff = ExponentialBuilder::default().with_min_delay(READ_RETRY_PAUSE).with_max_times(retries);
+        let is_failure = |error: &ReadError| error.signal == Signal::Failing;
+
         let attempt = || self.read_once(Purpose::Query, || request(Method::GET, path, &query()?, key));
-        attempt.retry(backoff).when(|error: &ReadError| error.signal == Signal::Failing).await
+        let answer = attempt.retry(backoff).when(is_failure).await;
+        self.is_failing.store(answer.as_ref().is_err_and(is_failure), Ordering::Relaxed);
+        answer
     }
 
     /// Sends a request that changes nothing, once, and returns a result or a refusal. Fails without an

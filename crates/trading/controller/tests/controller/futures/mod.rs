@@ -8,6 +8,7 @@ mod fees;
 pub(crate) mod harness;
 mod identity;
 mod income;
+mod maintenance;
 mod margin;
 mod orders;
 mod positions;
