@@ -136,7 +136,7 @@ impl Keeper<'_> {
         let (mut environment, hidden) = self.variables(grant, port.is_some())?;
         self.put_files_in_place(token).await?;
 
-        let traffic = Traffic::default();
+        let traffic = if exec.port.is_for_freqtrade() { Traffic::of_main_loop() } else { Traffic::default() };
         if let Some(port) = port {
             let started = port.start(exchange_port::Grant {
                 token,

@@ -33,6 +33,10 @@ pub(crate) const LOOK_GAP_MAX: Duration = Duration::from_secs(1);
 /// 30 s.
 pub(crate) const PAUSE_AFTER_TEMPORARY_ERROR: Duration = Duration::from_secs(35);
 
+/// Longest time between two requests within one turn of Freqtrade. Its own rate limit makes it wait for
+/// up to 2 s.
+pub(crate) const BUSY_GAP_MAX: Duration = Duration::from_secs(4);
+
 /// Runs of `--check` within the watchdog's timeout.
 pub(crate) const CHECKS_PER_TIMEOUT: u32 = 4;
 

@@ -11,7 +11,8 @@ use state_file::Saver;
 use tenure_client::{BootTime, v1};
 
 use crate::limits::{
-    CUT_OFF_MAX, LOOK_GAP_MAX, PAUSE_AFTER_TEMPORARY_ERROR, QUIET_TIME, STANDBY_REACH_MIN, UNREAD_CLOSE_MAX,
+    BUSY_GAP_MAX, CUT_OFF_MAX, LOOK_GAP_MAX, PAUSE_AFTER_TEMPORARY_ERROR, QUIET_TIME, STANDBY_REACH_MIN,
+    UNREAD_CLOSE_MAX,
 };
 use crate::signs::{Sign, Signs};
 use crate::watchdog::Watchdog;
@@ -65,6 +66,8 @@ impl Progress {
         if !is_waiting {
             watchdog.count(passed.min(LOOK_GAP_MAX));
         }
+        watchdog.note_busy(self.traffic.time_since_loop_request().is_some_and(|time| time < BUSY_GAP_MAX));
+
         while let Some(sign) = signs.take() {
             if matches!(sign, Sign::Alive) {
                 self.heard_at = now;

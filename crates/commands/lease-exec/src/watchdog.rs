@@ -3,6 +3,9 @@
 //! It counts *silence*: the time since the last sign of life, without the time in which the bot waits for its
 //! exchange port. A bot is *starting* until its second sign, because the first one precedes the first turn of
 //! its loop, which loads its data.
+//!
+//! A bot that is *busy* keeps sending requests from its main loop. Its turn is long, but it does not hang, so
+//! it gets as much time as for a start.
 
 use std::time::Duration;
 
@@ -18,6 +21,7 @@ pub(crate) struct Watchdog {
     /// The silence that the bot has asked for until its next sign.
     extended_to: Duration,
     has_given_sign: bool,
+    is_busy: bool,
     is_triggered: bool,
     /// The bot's last status, if that calls it stopped.
     stopped: String,
@@ -34,6 +38,7 @@ impl Watchdog {
             silence: Duration::ZERO,
             extended_to: Duration::ZERO,
             has_given_sign: false,
+            is_busy: false,
             is_triggered: false,
             stopped: String::new(),
         }
@@ -74,10 +79,16 @@ impl Watchdog {
         self.silence += time;
     }
 
+    pub(crate) fn note_busy(&mut self, is_busy: bool) {
+        self.is_busy = is_busy;
+    }
+
     /// Returns why the bot counts as hung.
     pub(crate) fn verdict(&self) -> Option<String> {
         let (limit, phase) = if self.signs_to_start > 0 {
             (self.start_timeout.max(self.timeout), " during its start")
+        } else if self.is_busy {
+            (self.start_timeout.max(self.timeout), ", although it keeps sending requests")
         } else {
             (self.timeout, "")
         };
@@ -129,6 +140,20 @@ mod tests {
         assert!(expires_after(&mut watchdog, START));
         watchdog.hear(Sign::Alive);
         assert!(expires_after(&mut watchdog, TIMEOUT));
+    }
+
+    #[test]
+    fn busy_bot_gets_time_of_start() {
+        let mut watchdog = Watchdog::new(TIMEOUT, START);
+        [Sign::Alive, Sign::Alive].into_iter().for_each(|sign| watchdog.hear(sign));
+        watchdog.note_busy(true);
+        assert!(expires_after(&mut watchdog, START));
+
+        // The end of its requests gives it no further time.
+        watchdog.hear(Sign::Alive);
+        watchdog.count(TIMEOUT);
+        watchdog.note_busy(false);
+        assert!(watchdog.verdict().is_some());
     }
 
     #[test]

@@ -18,6 +18,8 @@ struct Facts {
     pending_requests: usize,
     last_answer_at: Option<Instant>,
     last_temporary_error_at: Option<Instant>,
+    /// Whether the bot's main loop sends its requests, so that they show its progress.
+    is_sent_by_loop: bool,
     /// The beginning of the first attempt to reach the exchange that has failed since the last success.
     cut_off_since: Option<Instant>,
     /// The time of the first fill that has closed a position without the bot, since the bot last read its
@@ -34,6 +36,17 @@ pub(crate) struct Pending<'a> {
 }
 
 impl Traffic {
+    /// Returns the traffic of a bot like Freqtrade, whose main loop sends its requests one after another.
+    pub fn of_main_loop() -> Self {
+        Self(Arc::new(Mutex::new(Facts { is_sent_by_loop: true, ..Facts::default() })))
+    }
+
+    /// Returns the time since the last request of such a bot; `None` for any other.
+    pub fn time_since_loop_request(&self) -> Option<Duration> {
+        let is_sent_by_loop = self.0.lock().is_sent_by_loop;
+        is_sent_by_loop.then(|| self.idle_time().unwrap_or_default())
+    }
+
     /// Returns the time since the last answer, or `None` while a request is pending.
     pub fn idle_time(&self) -> Option<Duration> {
         let facts = self.0.lock();
