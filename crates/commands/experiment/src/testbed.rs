@@ -107,8 +107,9 @@ impl Testbed {
 
         if let Some(settings) = &plan.twin {
             let twin = testbed.twin.insert(Twin::open(plan, settings, &shown, directory)?);
-            let Exchange(control) = twin.exchange;
-            testbed.wait_listening(control).await?;
+            let (exchange, settings) = (twin.exchange, twin.exchange_settings.clone());
+            testbed.wait_listening(exchange.0).await?;
+            exchange.post("/settings", settings).await?;
         }
         Ok(testbed)
     }

@@ -191,6 +191,7 @@ impl Settings {
                 let Key { api_key, secret, .. } = &port.key;
                 let access = Access {
                     address,
+                    stream_root: "",
                     dialect: port.dialect,
                     api_key: api_key.clone(),
                     secret: secret.clone(),

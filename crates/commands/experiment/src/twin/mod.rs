@@ -17,6 +17,7 @@ use exchange_port::Access;
 use lease_exec::Bot as Preset;
 use local_cluster::{Environment, Layout, Ports, Process};
 use serde::Deserialize;
+use serde_json::{Value, json};
 use venue_sim::identity::ACCOUNTS;
 use wire::v1;
 
@@ -70,6 +71,8 @@ pub(crate) struct Twin {
     /// It reserves the ports of that exchange.
     _layout: Layout,
     pub exchange: Exchange,
+    /// The body of `POST /settings` that this exchange needs before the bot starts.
+    pub exchange_settings: Value,
     /// The account of the bot, which the twin has at its own exchange.
     pub account: String,
 }
@@ -113,13 +116,28 @@ impl Twin {
 
         // As behind a port, the variables of the preset override the user's.
         let access = Access::direct(listen, &account, identity.api_key, identity.secret);
+        let preset = settings.preset(&plan.bot);
         let mut environment = plan.bot.environment.clone();
         environment.extend(settings.environment.clone());
-        environment.extend(access.environment(settings.preset(&plan.bot).map(Into::into)));
+        environment.extend(access.environment(preset.map(Into::into)));
+
+        // At any address but Binance's, Freqtrade would miss its emergency exits, and the twin would fare
+        // worse than a bot that really trades alone.
+        let exchange_settings = match preset {
+            Some(Preset::Freqtrade) => json!({"reworded_refusals": access.refusals_for_ccxt()}),
+            _ => json!({}),
+        };
 
         let start = Start { name: "twin", command: settings.command(&plan.bot), environment: &environment };
         let bot = BotCopy::new(plan, &start, &variables, logs)?;
-        Ok(Twin { bot, venue, _layout: layout, exchange: Exchange(control), account: account.id })
+        Ok(Twin {
+            bot,
+            venue,
+            _layout: layout,
+            exchange: Exchange(control),
+            exchange_settings,
+            account: account.id,
+        })
     }
 
     /// Fails if its bot or its exchange has exited: there is nothing to compare with then.

@@ -98,6 +98,9 @@ struct Settings {
     test_network: Option<bool>,
     /// The announced time of each delisting, by symbol. It only informs: `POST /halt` delists.
     delist_schedule: Option<BTreeMap<String, i64>>,
+    /// The code and the message that a REST client gets instead of each of these codes. In the message, `%s`
+    /// stands for the original one.
+    reworded_refusals: Option<BTreeMap<i64, (i64, String)>>,
     deviations: Option<BTreeSet<Deviation>>,
     pong_timeout_ms: Option<u32>,
     weight_per_minute: Option<u32>,
@@ -299,6 +302,9 @@ impl Venue {
 
         self.allows_self_trades = settings.allow_self_trades.unwrap_or(self.allows_self_trades);
         self.sessions.are_silent = settings.silent_subscriptions.unwrap_or(self.sessions.are_silent);
+        if let Some(refusals) = &settings.reworded_refusals {
+            self.reworded_refusals.clone_from(refusals);
+        }
         match settings.quoting {
             // `house` is the market maker. One that already runs keeps its prices and parameters.
             Some(true) if self.spot.house.is_none() => self.quote(Quoting::default()),
@@ -365,6 +371,7 @@ impl Venue {
             "quote_rounding": self.spot.engine.rounding(),
             "test_network": self.is_test_network,
             "delist_schedule": self.delist_schedule,
+            "reworded_refusals": self.reworded_refusals,
             "deviations": self.spot.engine.deviations(),
             "pong_timeout_ms": self.pong_timeout_ms,
             "weight_per_minute": spot.weight_per_minute,

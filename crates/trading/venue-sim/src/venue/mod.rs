@@ -167,6 +167,8 @@ pub struct Venue {
     allows_self_trades: bool,
     is_test_network: bool,
     delist_schedule: BTreeMap<String, i64>,
+    /// The code and the message that a REST client gets instead of each of these codes.
+    reworded_refusals: BTreeMap<i64, (i64, String)>,
     wallet: WalletHistory,
     pong_timeout_ms: u32,
     /// The generator of client order ids, for requests that bring none.
@@ -210,6 +212,7 @@ impl Venue {
             allows_self_trades: options.allow_self_trades,
             is_test_network: options.test_network,
             delist_schedule: BTreeMap::new(),
+            reworded_refusals: BTreeMap::new(),
             wallet: restored.wallet.clone(),
             pong_timeout_ms: PONG_TIMEOUT_MS,
             names: restored.names.map_or_else(|| Stream::Names.rng(seed), Random::at),

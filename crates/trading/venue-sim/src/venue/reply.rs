@@ -119,9 +119,16 @@ impl Venue {
             Err(refusal) => {
                 self.close_if_banned(refusal.status, call);
                 headers.extend(self.retry_after(call, refusal.retry_at_ms));
-                Reply { status: refusal.status, headers, body: Body::Json(refusal.body().to_string()) }
+                let body = Body::Json(self.reworded(&refusal).body().to_string());
+                Reply { status: refusal.status, headers, body }
             }
         }
+    }
+
+    /// Applies the setting `reworded_refusals`.
+    fn reworded(&self, refusal: &Refusal) -> Refusal {
+        let Some((code, msg)) = self.reworded_refusals.get(&refusal.code) else { return refusal.clone() };
+        Refusal { code: *code, msg: msg.replace("%s", &refusal.msg), ..refusal.clone() }
     }
 
     /// Formats an answer in the envelope of the WebSocket API.

@@ -157,6 +157,16 @@ fn invalid_stop_gets_its_code() {
 }
 
 #[test]
+fn ledger_keeps_code_of_reworded_refusal() {
+    let mut trader = Trader::new();
+    trader.set(&json!({"reworded_refusals": {"-2021": [-2010, "late: %s"]}}));
+
+    assert_eq!(trader.refused_stop(&STOP.replace("59000", "60000")), -2010);
+    assert_eq!(trader.refused_stop(&STOP.replace("quantity=1", "quantity=126")), -4005);
+    assert_eq!(trader.venue.ledger()["requests"][0]["code"], -2021);
+}
+
+#[test]
 fn open_stops_are_limited_by_account() {
     let mut trader = Trader::new();
     let stop = format!("algoType=CONDITIONAL&symbol=BTCUSDT&{STOP}");
