@@ -1,59 +1,43 @@
-"""Unmodified Freqtrade with eight pairs, beside its twin: `cargo xtask bots --only twin`.
-
-Each run is an experiment that ends with a fall of 20 %, and prints its row of differences. TENURE_MINUTES shortens the quiet run.
-"""
+"""Unmodified Freqtrade with eight pairs, and a hedged grid on NautilusTrader, beside their twins: `cargo xtask bots --only twin`."""
 
 import json
-import os
-import shutil
+import re
+import shlex
 import subprocess
 import sys
-import tempfile
 import unittest
+from collections.abc import Iterable
+from datetime import datetime
+from itertools import pairwise
 from pathlib import Path
 
-from desk import HERE, TENURE
+from desk import HERE
+from twin import DIP, FALL_S, PROMPT_S, BesideTwin
 
-QUIET_S = int(float(os.environ.get("TENURE_MINUTES", "30")) * 60)
+# The default of `tenure run`, and the time by which a standby can be slower than that and a cold start.
+TTL_S, TAKE_OVER_S = 10, 3
 
-# The opening price of each coin, and its tick size and lot step on futures.
-COINS = {"BTC": ("60000", "0.1", "0.001"), "ETH": ("3000", "0.01", "0.001")} | {f"A{number:04}": ("100", "0.01", "0.001") for number in range(3, 9)}
-
-# The time within which a stop must reach the exchange, and that after an outage.
-PROMPT_S, AFTER_OUTAGE_S = 5, 15
-
-# A move that fills the resting additions while an obstacle lasts, which is from 10 s to 40 s.
-DIP = 'at = "15s"\nmarket = "-0.8%"'
-OBSTACLE = 'at = "10s"\nfor = "30s"'
-
-UNAVAILABLE = {"answer": {"executed": False, "signal": "unavailable"}}
+FREQTRADE = [sys.executable, "-B", "-m", "freqtrade"]
+FUTURES_ORDER_PATHS = ("/fapi/v1/order", "/fapi/v1/algoOrder")
+SMALL_COINS = {f"A{number:04}": ("100", "0.01", "0.001") for number in range(3, 9)}
 
 
-class Spot(unittest.TestCase):
+def setUpModule() -> None:
+    """Compiles the libraries of the bots, as an installation does. Otherwise each start would take several times as long."""
+    subprocess.run([sys.executable, "-E", "-c", "import freqtrade.commands, freqtrade.worker, nautilus_trader.adapters.binance"], check=True)
+
+
+class Spot(BesideTwin, unittest.TestCase):
     kind, account = "binance-spot", "[accounts.main.limits]\nlong_only = true"
-    settlement = ""
-    finer_steps = {"BTC": ("60000", "0.01", "0.00001"), "ETH": ("3000", "0.01", "0.0001")}
-    settings: dict[str, object] = {"strategy": "Pairs", "stake_amount": 600}
+    coins = {"BTC": ("60000", "0.01", "0.00001"), "ETH": ("3000", "0.01", "0.0001")} | SMALL_COINS
     order_paths = ("/api/v3/order",)
+    steady_orders = 12
 
-    def test_quiet_market(self) -> None:
-        self.compare([], QUIET_S, PROMPT_S, abort="problems_max = 0")
+    settlement = ""
+    settings: dict[str, object] = {"strategy": "Pairs", "stake_amount": 600}
 
-    def test_fast_market(self) -> None:
-        moves = ("+2%", "-1.5%", "+3%", "-2.5%", "+2%", "-1%")
-        self.compare([f'at = "{10 + 6 * turn}s"\nfor = "4s"\nmarket = "{move}"' for turn, move in enumerate(moves)], 50, PROMPT_S)
-
-    def test_maintenance(self) -> None:
-        maintenance = 'exchange = { path = "/maintenance", body = { on = true }, undo = { on = false } }'
-        self.compare([f"{OBSTACLE}\n{maintenance}", DIP], 60, AFTER_OUTAGE_S)
-
-    def test_failing_orders(self) -> None:
-        faults = [{"on": "request", "match": {"method": "POST", "path": path}, "count": None, "do": UNAVAILABLE} for path in self.order_paths]
-        failing = f"exchange.path = '/faults'\nexchange.body = '{json.dumps({'faults': faults})}'"
-        self.compare([f"{OBSTACLE}\n{failing}", DIP], 60, AFTER_OUTAGE_S)
-
-    def test_killed_leader(self) -> None:
-        self.compare(['at = "15s"\nfor = "20s"\nkill = "leader"', DIP], 30, PROMPT_S)
+    # With a standby, the twin is killed so long after its start, and starts again at once.
+    twin_killed_after_s: int | None = None
 
     def test_stop(self) -> None:
         self.compare_under(["stop", "--yes"])
@@ -64,69 +48,68 @@ class Spot(unittest.TestCase):
     def test_kill_switch(self) -> None:
         self.compare_under(["kill-switch", "engage", "--yes"], ["kill-switch", "release"])
 
-    def compare_under(self, command: list[str], undo: tuple[str, ...] | list[str] = ("resume",)) -> None:
+    def test_killed_machine(self) -> None:
+        """The two are killed at different times, so that neither start slows the other."""
+        self.twin_killed_after_s = 50
+        logs = self.compare(['at = "65s"\nkill = "active bot"'], 110, TTL_S + TAKE_OVER_S + PROMPT_S)
+
+        standby_s, cold_s = (longest_pause_s(logs.glob(pattern)) for pattern in ("bot?.log", "twin.log"))
+        print(f"first turn after a kill, standby | cold start: {standby_s:.1f} s | {cold_s:.1f} s", file=sys.stderr)
+        self.assertLessEqual(standby_s - cold_s, TTL_S + TAKE_OVER_S)
+
+    def compare_under(self, command: list[str], undo: Iterable[str] = ("resume",)) -> None:
         """The control lasts until after the fall."""
-        faults = [f'at = "10s"\noperator = {json.dumps(command)}', DIP, f'at = "55s"\noperator = {json.dumps([*undo, "--reason", "test"])}']
-        self.compare(faults, 30, PROMPT_S)
+        control = f'at = "10s"\noperator = {json.dumps(command)}'
+        release = f'at = "{35 + FALL_S}s"\noperator = {json.dumps([*undo, "--reason", "test"])}'
+        self.compare([control, DIP, release], 30, PROMPT_S)
 
-    def compare(self, faults: list[str], fall_at_s: int, allowed_s: int, abort: str = "") -> None:
-        directory = Path(tempfile.mkdtemp(prefix="tenure-twin-"))
-        if not os.environ.get("TENURE_KEEP"):
-            self.addCleanup(shutil.rmtree, directory)
-
-        fall = f'at = "{fall_at_s}s"\nfor = "20s"\nmarket = "-20%"'
-        limits = f'[expect]\nextra_time_without_stop_max = "{allowed_s}s"\n[abort]\n{abort}'
-        file = self.write_files(directory, "".join(f"[[fault]]\n{fault}\n" for fault in [*faults, fall]) + limits)
-
-        ran = subprocess.run([TENURE, "experiment", "run", "-o", "json", "--logs", directory, file], capture_output=True, text=True)
-        self.assertTrue(ran.stdout, ran.stderr)
-        verdict = json.loads(ran.stdout)
-
-        figures = [f"{row['name']} {row['bot']} | {row['twin']}" for row in verdict.get("twin", [])]
-        figures += [f"{check['name']} {check['value']}" for check in verdict["checks"] if check["name"] in ("exit_delay", "problems", "bot_exits")]
-        print(f"\n{self.id()}, behind Tenure | alone: {'; '.join(figures)}", file=sys.stderr)
-        self.assertTrue(verdict["passed"], f"{verdict['reason']}; see {verdict['logs']}")
-
-    def write_files(self, directory: Path, rest: str) -> Path:
-        """Writes the desk, the bot's configuration and the experiment, and returns the last."""
+    def write_bot(self, directory: Path) -> str:
         (directory / "user_data").mkdir()
-        (directory / "desk.toml").write_text(self.desk())
-
-        pairs = [f"{coin}/USDT{self.settlement}" for coin in COINS]
+        pairs = [f"{coin}/USDT{self.settlement}" for coin in self.coins]
         changes = {"max_open_trades": len(pairs), "exchange": {"pair_whitelist": pairs}, "internals": {"process_throttle_secs": 2}}
         (directory / "pairs.json").write_text(json.dumps(changes | self.settings))
 
-        freqtrade = [sys.executable, "-B", "-m", "freqtrade", "trade", "-c", HERE / "bots/freqtrade.json", "-c", directory / "pairs.json"]
-        freqtrade += ["--strategy-path", HERE / "bots", "--userdir", directory / "user_data"]
-        command = json.dumps(["tenure", "run", "trend", "--", *map(str, freqtrade)])
+        arguments = ["trade", "-c", str(HERE / "bots/freqtrade.json"), "-c", str(directory / "pairs.json")]
+        arguments += ["--strategy-path", str(HERE / "bots"), "--userdir", str(directory / "user_data")]
+        command = f"command = {json.dumps(['tenure', 'run', 'trend', '--', *FREQTRADE, *arguments])}"
+        if not self.twin_killed_after_s:
+            return f"{command}\n[twin]"
 
-        file = directory / "experiment.toml"
-        file.write_text(
-            f'hypothesis = "The bot is no worse off than its twin."\ndesk = "desk.toml"\nobserve_for = "10s"\n'
-            f'[bot]\nlease = "trend"\nown_directories = true\nrestart_after = "2s"\ncommand = {command}\n'
-            f'[twin]\n[steady_state]\norders = 12\nwithin = "3m"\n{rest}'
-        )
-        return file
-
-    def desk(self) -> str:
-        text = f'day_offset_minutes = 0\n[venues.sim]\nkind = "{self.kind}"\n'
-        for coin, (price, tick, step) in (COINS | self.finer_steps).items():
-            text += (
-                f'[venues.sim.symbols.{coin}USDT]\nbase = "{coin}"\nquote = "USDT"\ntick = "{tick}"\nstep = "{step}"\n'
-                f'quantity_min = "{step}"\nquantity_max = "1000"\nnotional_min = "5"\nreference_price = "{price}"\n'
-                'order_types = ["LIMIT", "MARKET", "STOP_LOSS", "STOP_LOSS_LIMIT"]\n'
-            )
-        return text + (
-            f'[accounts.main]\nvenue = "sim"\nmode = "gateway"\n{self.account}\n'
-            "price_collar_bps = 1000\nmessage_rate = { count = 100, per_ms = 10000 }\nlimit_exits = false\n"
-            '[strategies.trend]\naccounts = ["main"]\nlease = "trend"\nprotect_positions = true\n'
-        )
+        # By this name the experiment recognises the bot.
+        restarting, program = directory / "freqtrade", f'{shlex.join(FREQTRADE)} "$@"'
+        restarting.write_text(f"#!/bin/sh\ntimeout --foreground --signal KILL {self.twin_killed_after_s} {program}\nexec {program}\n")
+        restarting.chmod(0o755)
+        return f"{command}\ncopies = 2\n[twin]\ncommand = {json.dumps([str(restarting), *arguments])}"
 
 
 class Futures(Spot):
     kind = "binance-usdm"
     account = 'position_mode = "one-way"\nleverage = 5\nmargin_type = "isolated"\n[accounts.main.limits]'
+    coins = {"BTC": ("60000", "0.1", "0.001"), "ETH": ("3000", "0.01", "0.001")} | SMALL_COINS
+    order_paths = FUTURES_ORDER_PATHS
+
     settlement = ":USDT"
-    finer_steps = {}
     settings = {"strategy": "PairsWithLeverage", "stake_amount": 120, "trading_mode": "futures", "margin_mode": "isolated"}
-    order_paths = ("/fapi/v1/order", "/fapi/v1/algoOrder")
+
+
+class HedgedGrid(BesideTwin, unittest.TestCase):
+    kind = "binance-usdm"
+    account = 'position_mode = "hedge"\nleverage = 5\nmargin_type = "cross"\n[accounts.main.limits]'
+    coins = {"BTC": ("60000", "0.1", "0.001")}
+    order_paths = FUTURES_ORDER_PATHS
+
+    # These fill the first level on each side, and the dip then fills the second long one.
+    steady_orders = 4
+    opening_moves = ('at = "1s"\nmarket = "+1%"', 'at = "5s"\nmarket = "-2%"')
+
+    def write_bot(self, directory: Path) -> str:
+        grid = [sys.executable, "-B", str(HERE / "bots/nautilus_grid.py"), "--quote"]
+        command = ["tenure", "run", "trend", "--preset", "nautilus", "--", *grid]
+        return f"command = {json.dumps(command)}\n[twin]"
+
+
+def longest_pause_s(logs: Iterable[Path]) -> float:
+    """Returns the longest time between two turns of a Freqtrade that has written these logs."""
+    stamps = [stamp for log in logs for stamp in re.findall(r"^(\S+ \S+) .*Beginning a turn", log.read_text(), re.MULTILINE)]
+    turns = sorted(datetime.fromisoformat(stamp.replace(",", ".")) for stamp in stamps)
+    return max((later - earlier).total_seconds() for earlier, later in pairwise(turns))

@@ -1,10 +1,11 @@
 """A grid on both sides of a futures account in hedge mode, on NautilusTrader 1, for `--preset nautilus`.
 
 It buys LONG at two levels below the market, and sells SHORT at two above. Each position has one exit, which is amended as the position
-grows, and one stop. The wanted orders follow from the positions alone, so a standby adopts what it finds.
+grows, and one stop. The wanted orders follow from the positions alone, so a standby adopts what it finds. If the
+market leaves the grid, the grid follows as soon as it has no position and the market is calm.
 
 It takes the commands `enter` and `protect`, which both begin the quoting, and `state`. Each is a line on standard input, and is answered
-with a line of JSON.
+with a line of JSON. With `--quote` it needs no command, and renews its limit orders regularly, as market makers do.
 """
 
 import asyncio
@@ -12,6 +13,7 @@ import json
 import os
 import sys
 import threading
+from collections import deque
 from decimal import Decimal
 
 from nautilus_trader.adapters.binance import (
@@ -27,14 +29,19 @@ from nautilus_trader.adapters.binance.futures.enums import BinanceFuturesMarginT
 from nautilus_trader.config import InstrumentProviderConfig, LoggingConfig, StrategyConfig, TradingNodeConfig
 from nautilus_trader.live.node import TradingNode
 from nautilus_trader.model.currencies import USDT
+from nautilus_trader.model.data import MarkPriceUpdate
 from nautilus_trader.model.enums import OrderSide, OrderType, TriggerType
 from nautilus_trader.model.identifiers import InstrumentId, PositionId
 from nautilus_trader.model.orders import Order
 from nautilus_trader.trading.strategy import Strategy
 
 BTC = InstrumentId.from_str("BTCUSDT-PERP.BINANCE")
-CENTER, STEP, LEVELS = 60_000, 500, 2
-QUOTE_INTERVAL_S = 0.5
+FIRST_CENTER, STEP, LEVELS = 60_000, 500, 2
+QUOTE_INTERVAL_S, RENEWAL_S = 0.5, 15
+IS_UNATTENDED = "--quote" in sys.argv
+
+# The market is calm if so many mark prices in a row lie within one step.
+CALM_MARKS = 4
 
 # The direction of each position, and its quantity at one level.
 SIDES = {"LONG": (1, Decimal("0.01")), "SHORT": (-1, Decimal("0.02"))}
@@ -45,12 +52,22 @@ Place = tuple[OrderType, OrderSide, int]
 
 class Grid(Strategy):
     def on_start(self) -> None:
-        self.is_quoting = False
+        self.is_quoting = IS_UNATTENDED
+        self.center = FIRST_CENTER
+        self.marks = deque([float(FIRST_CENTER)], maxlen=CALM_MARKS)
         self.instrument = self.cache.instrument(BTC)
         self.subscribe_quote_ticks(BTC)
         self.subscribe_mark_prices(BTC)
         threading.Thread(target=self.obey, daemon=True).start()
         node.get_event_loop().create_task(self.keep_quoting())
+
+    def on_mark_price(self, update: MarkPriceUpdate) -> None:
+        mark = update.value.as_double()
+        self.marks.append(mark)
+
+        has_left = abs(mark - self.center) > STEP * (LEVELS + 2)
+        if has_left and not self.positions() and max(self.marks) - min(self.marks) < STEP:
+            self.center = round(mark / STEP) * STEP
 
     async def keep_quoting(self) -> None:
         while True:
@@ -62,9 +79,11 @@ class Grid(Strategy):
         wanted = self.wanted()
         for order in self.cache.orders_open():
             _, quantity = wanted.pop(place_of(order), (None, None))
-            if quantity == order.quantity.as_decimal():
+            if self.needs_renewal(order):
+                self.cancel_order(order)
+            elif quantity == order.quantity.as_decimal():
                 continue
-            if quantity and order.order_type == OrderType.LIMIT:
+            elif quantity and order.order_type == OrderType.LIMIT:
                 self.modify_order(order, self.instrument.make_qty(quantity))
             else:
                 self.cancel_order(order)
@@ -77,6 +96,10 @@ class Grid(Strategy):
                 order = self.order_factory.stop_market(*terms, trigger_type=TriggerType.MARK_PRICE)
             self.submit_order(order, PositionId(f"{BTC}-{position_side}"))
 
+    def needs_renewal(self, order: Order) -> bool:
+        age_s = (self.clock.timestamp_ns() - order.ts_init) / 1e9
+        return IS_UNATTENDED and order.order_type == OrderType.LIMIT and age_s > RENEWAL_S
+
     def wanted(self) -> dict[Place, tuple[str, Decimal]]:
         """Returns the position side and the quantity of each order that should be open."""
         wanted = {}
@@ -85,10 +108,12 @@ class Grid(Strategy):
             held = abs(self.positions().get(position_side, Decimal(0)))
 
             for level in range(int(held / quantity) + 1, LEVELS + 1):
-                wanted[OrderType.LIMIT, entry, CENTER - direction * STEP * level] = (position_side, quantity)
+                price = self.center - direction * STEP * level
+                if direction * (self.marks[-1] - price) > 0:
+                    wanted[OrderType.LIMIT, entry, price] = (position_side, quantity)
             if held:
-                wanted[OrderType.LIMIT, exit, CENTER + direction * STEP * (LEVELS + 1)] = (position_side, held)
-                wanted[OrderType.STOP_MARKET, exit, CENTER - direction * STEP * (LEVELS + 2)] = (position_side, held)
+                wanted[OrderType.LIMIT, exit, self.center + direction * STEP * (LEVELS + 1)] = (position_side, held)
+                wanted[OrderType.STOP_MARKET, exit, self.center - direction * STEP * (LEVELS + 2)] = (position_side, held)
         return wanted
 
     def positions(self) -> dict[str, Decimal]:

@@ -119,7 +119,7 @@ pub(crate) enum Task {
         kills: u64,
     },
     /// Run Freqtrade, NautilusTrader, Hummingbot's connector and Binance libraries through the exchange port
-    /// under faults; needs Python 3.12 and namespaces (40 minutes)
+    /// under faults; needs Python 3.12 and namespaces (more than 3 hours)
     Bots {
         /// Run only the tests whose name has this text, such as trailing_stop, moving_in or methods
         #[arg(long, value_name = "TEXT")]

@@ -1,8 +1,8 @@
 //! `cargo xtask bots`: unmodified bots and libraries trade through the exchange port, on Spot and on futures,
 //! in a network with only loopback. Freqtrade also meets each obstacle before a fall of the market, trades
-//! eight pairs beside its twin, takes over from itself, and moves behind the port with an open trade. Then
-//! every futures method of three libraries is called, and a bot gets its fills although the exchange's stream
-//! is silent.
+//! eight pairs beside its twin as a hedged grid does, takes over from itself, and moves behind the port with
+//! an open trade. Then every futures method of three libraries is called, and a bot gets its fills although
+//! the exchange's stream is silent.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;

@@ -1,0 +1,108 @@
+"""The runs in which a bot trades beside its twin. Each is an experiment that ends with a fall of 20 %, and prints its row of differences.
+
+TENURE_MINUTES shortens the quiet run.
+"""
+
+import json
+import os
+import shutil
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from desk import TENURE
+
+QUIET_S = int(float(os.environ.get("TENURE_MINUTES", "30")) * 60)
+
+# The time within which a stop must reach the exchange, and that after an outage.
+PROMPT_S, AFTER_OUTAGE_S = 5, 15
+
+# The length of the fall. Freqtrade alone needs up to 30 s for eight stopped trades, so in a shorter one a liquidation would be luck.
+FALL_S = 40
+
+# A move that fills the resting additions while an obstacle lasts, which is from 10 s to 40 s.
+DIP = 'at = "15s"\nmarket = "-0.8%"'
+OBSTACLE = 'at = "10s"\nfor = "30s"'
+
+UNAVAILABLE = {"answer": {"executed": False, "signal": "unavailable"}}
+
+
+class BesideTwin:
+    """The runs without an operator. A test case adds its market, and `write_bot`."""
+
+    kind: str
+    # The last lines of the account in the desk, with the head of its limits.
+    account: str
+    # The opening price of each coin, its tick size and its lot step.
+    coins: dict[str, tuple[str, str, str]]
+    order_paths: tuple[str, ...]
+
+    # The orders after which the first fault can begin, and the moves that give the bot its positions.
+    steady_orders: int
+    opening_moves: tuple[str, ...] = ()
+
+    def write_bot(self, directory: Path) -> str:
+        """Writes the bot's files. Returns its keys of `[bot]`, and the table `[twin]`."""
+        raise NotImplementedError
+
+    def test_quiet_market(self) -> None:
+        self.compare([], QUIET_S, PROMPT_S, abort="problems_max = 0")
+
+    def test_fast_market(self) -> None:
+        moves = ("+2%", "-1.5%", "+3%", "-2.5%", "+2%", "-1%")
+        self.compare([f'at = "{10 + 6 * turn}s"\nfor = "4s"\nmarket = "{move}"' for turn, move in enumerate(moves)], 50, PROMPT_S)
+
+    def test_maintenance(self) -> None:
+        maintenance = 'exchange = { path = "/maintenance", body = { on = true }, undo = { on = false } }'
+        self.compare([f"{OBSTACLE}\n{maintenance}", DIP], 60, AFTER_OUTAGE_S)
+
+    def test_failing_orders(self) -> None:
+        faults = [{"on": "request", "match": {"method": "POST", "path": path}, "count": None, "do": UNAVAILABLE} for path in self.order_paths]
+        failing = f"exchange.path = '/faults'\nexchange.body = '{json.dumps({'faults': faults})}'"
+        self.compare([f"{OBSTACLE}\n{failing}", DIP], 60, AFTER_OUTAGE_S)
+
+    def test_killed_leader(self) -> None:
+        self.compare(['at = "15s"\nfor = "20s"\nkill = "leader"', DIP], 30, PROMPT_S)
+
+    def compare(self, faults: list[str], fall_at_s: int, allowed_s: int, abort: str = "") -> Path:
+        """Runs the experiment, and returns the directory of its logs."""
+        directory = Path(tempfile.mkdtemp(prefix="tenure-twin-"))
+        if not os.environ.get("TENURE_KEEP"):
+            self.addCleanup(shutil.rmtree, directory)
+
+        fall = f'at = "{fall_at_s}s"\nfor = "{FALL_S}s"\nmarket = "-20%"'
+        file = directory / "experiment.toml"
+        file.write_text(
+            'hypothesis = "The bot is no worse off than its twin."\ndesk = "desk.toml"\nobserve_for = "10s"\n'
+            f'[bot]\nlease = "trend"\nown_directories = true\nrestart_after = "2s"\n{self.write_bot(directory)}\n'
+            f'[steady_state]\norders = {self.steady_orders}\nwithin = "3m"\n'
+            + "".join(f"[[fault]]\n{fault}\n" for fault in [*self.opening_moves, *faults, fall])
+            + f'[expect]\nextra_time_without_stop_max = "{allowed_s}s"\n[abort]\n{abort}'
+        )
+        (directory / "desk.toml").write_text(self.desk())
+
+        ran = subprocess.run([TENURE, "experiment", "run", "-o", "json", "--logs", directory, file], capture_output=True, text=True)
+        self.assertTrue(ran.stdout, ran.stderr)
+        verdict = json.loads(ran.stdout)
+        (directory / "verdict.json").write_text(ran.stdout)
+
+        figures = [f"{row['name']} {row['bot']} | {row['twin']}" for row in verdict.get("twin", [])]
+        figures += [f"{check['name']} {check['value']}" for check in verdict["checks"] if check["name"] in ("exit_delay", "problems", "bot_exits")]
+        print(f"\n{self.id()}, behind Tenure | alone: {'; '.join(figures)}", file=sys.stderr)
+        self.assertTrue(verdict["passed"], f"{verdict['reason']}; see {verdict['logs']}")
+        return Path(verdict["logs"])
+
+    def desk(self) -> str:
+        text = f'day_offset_minutes = 0\n[venues.sim]\nkind = "{self.kind}"\n'
+        for coin, (price, tick, step) in self.coins.items():
+            text += (
+                f'[venues.sim.symbols.{coin}USDT]\nbase = "{coin}"\nquote = "USDT"\ntick = "{tick}"\nstep = "{step}"\n'
+                f'quantity_min = "{step}"\nquantity_max = "1000"\nnotional_min = "5"\nreference_price = "{price}"\n'
+                'order_types = ["LIMIT", "LIMIT_MAKER", "MARKET", "STOP_LOSS", "STOP_LOSS_LIMIT"]\n'
+            )
+        return text + (
+            f'[accounts.main]\nvenue = "sim"\nmode = "gateway"\n{self.account}\n'
+            "price_collar_bps = 1000\nmessage_rate = { count = 100, per_ms = 10000 }\nlimit_exits = false\n"
+            '[strategies.trend]\naccounts = ["main"]\nlease = "trend"\nprotect_positions = true\n'
+        )
