@@ -144,6 +144,23 @@ class Requests(FuturesScenario):
             with self.assertRaises(error):
                 ccxt.binanceusdm().handle_errors(status, "", f"http://{self.port.address}/", "POST", {}, json.dumps(body), body, {}, None)
 
+    def test_freqtrades_cancel_waits_for_breaker(self) -> None:
+        self.desk.configure(lambda desk: desk["strategies"]["hedge"].update(protect_positions=True))
+        self.addCleanup(self.desk.configure, lambda desk: desk["strategies"]["hedge"].pop("protect_positions"))
+        self.port.holder.stop()
+        self.port = Port(self, self.desk, strategy="hedge", flags="--ttl 60s --preset freqtrade")
+
+        self.ok("POST order", MARKET)
+        stop = {"algoId": self.ok("POST algoOrder", STOP, quantity="0.002")["algoId"]}
+
+        with ThreadPoolExecutor() as pool:
+            with self.desk.switched("breaker trip usdm --yes", "breaker reset usdm"):
+                self.assert_refused(self.send("DELETE algoOrder", stop), -1008, "tenure: BREAKER_OPEN")
+                held = pool.submit(self.send, "DELETE algoOrder", stop)
+                self.assertRaises(TimeoutError, held.result, 1)
+            self.assertEqual(held.result().status, 200)
+        self.ok("POST order", MARKET, side="SELL")
+
     def test_stop_is_an_order_after_trigger(self) -> None:
         self.ok("POST order", MARKET)
         stop_id = self.ok("POST algoOrder", STOP, closePosition="true", clientAlgoId="my.stop")["algoId"]

@@ -6,12 +6,14 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use tenure_client::{Client, Error, Reason, request_id, v1};
+use tokio::time::{Instant, sleep};
 
-use crate::Port;
 use crate::cluster::Deadline;
 use crate::group::Group;
+use crate::limits::KEPT_STOP_PAUSE;
 use crate::order::Stage;
 use crate::refusal::{CANCEL_REJECTED, Refusal};
+use crate::{Port, Preset};
 
 /// The effect of a cancel that the cluster has not refused.
 pub(crate) enum Canceling {
@@ -52,7 +54,7 @@ impl Port {
         // One cancel covers both legs. But the log may have closed a leg that the view still has as open, so
         // the next leg is tried if a cancel does nothing.
         for &id in ids {
-            match self.send_cancel(id, deadline).await {
+            match self.send_cancel_past_breaker(id, deadline).await {
                 Ok(Canceling::Nothing) => {}
                 // A cancel with an unknown outcome may be in the log, so the order can still close in time.
                 Ok(Canceling::Authorized) | Err(Error::Unknown { .. }) => break,
@@ -60,6 +62,22 @@ impl Port {
             }
         }
         self.await_cancel(ids, deadline).await
+    }
+
+    /// Sends a cancel, and repeats that of Freqtrade while the circuit breaker keeps its stop. After an
+    /// outage the breaker closes some seconds later than the exchange answers, and a refusal in that time
+    /// would make Freqtrade sleep for 30 s.
+    async fn send_cancel_past_breaker(&self, id: u64, deadline: Deadline) -> Result<Canceling, Error> {
+        loop {
+            let sent = self.send_cancel(id, deadline).await;
+
+            let is_kept = sent.as_ref().is_err_and(|error| error.reason() == Some(Reason::BreakerOpen));
+            let has_time = Instant::now() + KEPT_STOP_PAUSE < deadline.retry_deadline;
+            if !is_kept || !has_time || self.settings.preset != Some(Preset::Freqtrade) {
+                return sent;
+            }
+            sleep(KEPT_STOP_PAUSE).await;
+        }
     }
 
     /// Asks the cluster to cancel an order, and does not wait for the exchange.

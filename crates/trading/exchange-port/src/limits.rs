@@ -16,6 +16,9 @@ pub(crate) const HOLD_MS: u64 = 15_000;
 /// Pause before an order is repeated while its account is being reconciled.
 pub(crate) const RECONCILIATION_PAUSE: Duration = Duration::from_millis(50);
 
+/// Pause before the cancel of a stop is repeated while the circuit breaker is open. Each attempt is logged.
+pub(crate) const KEPT_STOP_PAUSE: Duration = Duration::from_secs(1);
+
 /// Time after which an awaited order is read from the log: the node of the watch may hang.
 pub(crate) const ORDER_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
