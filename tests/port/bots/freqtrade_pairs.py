@@ -16,6 +16,9 @@ ROUND_S, PARTIAL_EXIT_S, LAST_ENTRY_S = 96, 64, 80
 # The distances of an order that crosses the spread, and of one that waits for a small move.
 CROSSING, RESTING = -0.001, 0.004
 
+# An exit crosses so far that it is filled in a moving market. One that missed it would rest without a stop, in whichever copy is unlucky.
+EXIT_CROSSING = 0.019
+
 
 class Pairs(IStrategy):
     timeframe = "1m"
@@ -54,6 +57,9 @@ class Pairs(IStrategy):
     def custom_entry_price(self, pair: str, trade: Trade | None, proposed_rate: float, side: str, **_: object) -> float:
         distance = RESTING if trade and self.number(pair) % 2 == 0 else CROSSING
         return proposed_rate * (1 + distance if side == "short" else 1 - distance)
+
+    def custom_exit_price(self, trade: Trade, proposed_rate: float, **_: object) -> float:
+        return proposed_rate * (1 + EXIT_CROSSING if trade.is_short else 1 - EXIT_CROSSING)
 
     def adjust_trade_position(self, trade: Trade, current_time: datetime, **_: object) -> float | None:
         _, time_s = self.round_and_time(trade.pair, current_time)
