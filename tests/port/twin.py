@@ -5,6 +5,7 @@ TENURE_MINUTES shortens the quiet run.
 
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -47,7 +48,10 @@ class BesideTwin:
         raise NotImplementedError
 
     def test_quiet_market(self) -> None:
-        self.compare([], QUIET_S, PROMPT_S, abort="problems_max = 0")
+        """Only the fall may cause a problem, such as a stop that comes too late for the market."""
+        verdict = json.loads((self.compare([], QUIET_S, PROMPT_S) / "verdict.json").read_text())
+        (problems,) = [check["evidence"] for check in verdict["checks"] if check["name"] == "problems"]
+        self.assertEqual([text for text in problems if float(re.match(r"\w+ at (\S+)s: ", text)[1]) < QUIET_S], [])
 
     def test_fast_market(self) -> None:
         moves = ("+2%", "-1.5%", "+3%", "-2.5%", "+2%", "-1%")
@@ -65,7 +69,7 @@ class BesideTwin:
     def test_killed_leader(self) -> None:
         self.compare(['at = "15s"\nfor = "20s"\nkill = "leader"', DIP], 30, PROMPT_S)
 
-    def compare(self, faults: list[str], fall_at_s: int, allowed_s: int, abort: str = "") -> Path:
+    def compare(self, faults: list[str], fall_at_s: int, allowed_s: int) -> Path:
         """Runs the experiment, and returns the directory of its logs."""
         directory = Path(tempfile.mkdtemp(prefix="tenure-twin-"))
         if not os.environ.get("TENURE_KEEP"):
@@ -78,7 +82,7 @@ class BesideTwin:
             f'[bot]\nlease = "trend"\nown_directories = true\nrestart_after = "2s"\n{self.write_bot(directory)}\n'
             f'[steady_state]\norders = {self.steady_orders}\nwithin = "3m"\n'
             + "".join(f"[[fault]]\n{fault}\n" for fault in [*self.opening_moves, *faults, fall])
-            + f'[expect]\nextra_time_without_stop_max = "{allowed_s}s"\n[abort]\n{abort}'
+            + f'[expect]\nextra_time_without_stop_max = "{allowed_s}s"\n'
         )
         (directory / "desk.toml").write_text(self.desk())
 

@@ -105,8 +105,9 @@ impl Run<'_> {
         };
         let without_lease = self.log.filter(|_| is_ledger_complete).map(|log| self.without_lease(log));
 
-        let problems = self.evidence.problems.as_ref();
-        let problems = problems.map(|all| all.iter().map(|(code, what)| format!("{code}: {what}")).collect());
+        let problems = self.evidence.problems.as_ref().map(|all| {
+            all.iter().map(|(code, (at_ms, what))| format!("{code} at {}: {what}", self.at(*at_ms))).collect()
+        });
 
         let mut checks = vec![
             self.longest("trading_pause", self.pauses(), limits.trading_pause_max),

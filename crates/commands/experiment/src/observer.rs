@@ -64,8 +64,9 @@ pub(crate) struct Evidence {
     pub fenced: BTreeMap<(u16, u32), u64>,
     pub kills: BTreeMap<u16, u32>,
     pub bot_exits: Vec<String>,
-    /// The problems of the cluster by their code, each with its first text. `None` until a node has answered.
-    pub problems: Option<BTreeMap<String, String>>,
+    /// The problems of the cluster by their code, each with the time and the text of its first appearance.
+    /// `None` until a node has answered.
+    pub problems: Option<BTreeMap<String, (i64, String)>>,
     /// The codes in that first answer. A throw-away cluster has problems of its own, such as no backup.
     pub initial_problems: BTreeSet<String>,
 }
@@ -84,7 +85,7 @@ impl Evidence {
         };
 
         for problem in problems.into_iter().filter(|problem| !self.initial_problems.contains(&problem.code)) {
-            seen.entry(problem.code).or_insert(problem.what);
+            seen.entry(problem.code).or_insert((wall_ms(), problem.what));
         }
     }
 
