@@ -122,11 +122,11 @@ class BusyExchange(Faults):
 
     def test_relayed_reads_leave_others_room(self):
         other = Port(self, self.desk, strategy="other")
-        # Each weighs 40, and a minute has 4,200 beside the other's minimum. The burst may reach into a second minute.
-        with ThreadPoolExecutor(220) as pool:
-            statuses = list(pool.map(lambda _: self.port.send("GET rateLimit/order").status, range(220)))
+        # Each weighs 40, and a minute has 4,200 beside the other's minimum, or 5,100 at its end. The burst may reach into a second minute.
+        with ThreadPoolExecutor(240) as pool:
+            statuses = list(pool.map(lambda _: self.port.send("GET rateLimit/order").status, range(240)))
         self.assertEqual(set(statuses), {200, 429})
-        self.assertLessEqual(statuses.count(200), 2 * 4200 // 40)
+        self.assertLessEqual(statuses.count(200), (5100 + 4200) // 40)
         other.ok("GET account")
         self.assertIn("bot_throttled", [problem["code"] for problem in self.desk.run("status")["problems"]])
         # A new leader has counted nothing yet.
