@@ -49,6 +49,11 @@ impl InFlight {
         let _ = self.0.subscribe().wait_for(|orders| !orders.contains(&id)).await;
     }
 
+    /// Waits until each of these orders has its answer.
+    pub(crate) async fn each_answered(&self, ids: &[OrderId]) {
+        let _ = self.0.subscribe().wait_for(|orders| !ids.iter().any(|id| orders.contains(id))).await;
+    }
+
     /// Waits until every order has its answer.
     pub(crate) async fn all_answered(&self) {
         let _ = self.0.subscribe().wait_for(BTreeSet::is_empty).await;

@@ -320,6 +320,10 @@ pub const PROPOSE_PAUSE: Duration = Duration::from_millis(100);
 /// proposal that keeps failing must not hold up others.
 pub const DUPLICATE_WAIT_MAX: Duration = Duration::from_millis(100);
 
+/// Longest wait of events for the answer to their order. Both leave the exchange at nearly the same time, and
+/// an answer that is lost must not hold up the stream.
+pub const EVENT_WAIT_MAX: Duration = Duration::from_millis(250);
+
 /// How long a planned stop waits for pending answers. The exchange itself gives up after 10 s.
 pub const ANSWER_TIMEOUT: Duration = Duration::from_secs(12);
 

@@ -15,7 +15,9 @@ use tokio::time::{sleep, timeout};
 
 use crate::controller::Controller;
 use crate::duplicates::is_outdated;
-use crate::limits::{DUPLICATE_WAIT_MAX, PROPOSE_PAUSE, REPORTS_PER_LOCK_MAX, REPORTS_PER_STEP_MAX};
+use crate::limits::{
+    DUPLICATE_WAIT_MAX, EVENT_WAIT_MAX, PROPOSE_PAUSE, REPORTS_PER_LOCK_MAX, REPORTS_PER_STEP_MAX,
+};
 
 impl Controller {
     /// Proposes the reports that would change the state until the log has them, whichever node leads. Returns
@@ -37,6 +39,17 @@ impl Controller {
             let _ = timeout(DUPLICATE_WAIT_MAX, self.0.proposals.until_uncovered(&deferred)).await;
             self.propose_reports(&self.new_reports(deferred)).await;
         }
+    }
+
+    /// Records events, after the answers to the orders that they concern. An answer shows at once all that
+    /// its order did on arrival. Events begin with `NEW`, so by them a bot would take a filled order for open.
+    pub(crate) async fn record_events(&self, reports: Vec<Report>) {
+        let orders = Vec::from_iter(reports.iter().filter_map(|report| {
+            books::find_reported(self.0.replica.local().desk(), report).map(|order| order.id)
+        }));
+        let _ = timeout(EVENT_WAIT_MAX, self.0.placing.each_answered(&orders)).await;
+
+        self.record_without_duplicates(reports).await;
     }
 
     /// Returns the reports that would change the state, and notes their fills for their accounts.

@@ -47,6 +47,8 @@ pub(crate) struct Order {
     pub(crate) amendment: Option<v1::Amendment>,
     /// The fills, by ascending trade id.
     pub(crate) fills: Vec<Fill>,
+    /// Whether the exchange has counted further fills, which a later version brings.
+    pub(crate) awaits_fills: bool,
     pub(crate) created_ms: i64,
     pub(crate) updated_ms: i64,
     /// The reason why it was not placed, or has expired.
@@ -154,6 +156,7 @@ impl Order {
         let has_triggered = terms.has_trigger() && has_order && is_quantity_known;
 
         let is_closing = has_flag(&order, "closing");
+        let awaits_fills = awaits_fills(&order);
         let forced = order.forced();
         let key =
             if origin == Origin::Submitted { order.key } else { external_key(&order, origin, known_id) };
@@ -173,6 +176,7 @@ impl Order {
             has_triggered,
             amendment: order.amendment,
             fills,
+            awaits_fills,
             created_ms: order.submitted_at_ms.unwrap_or(order.updated_at_ms),
             updated_ms: order.updated_at_ms,
             reason: order.reason.unwrap_or_default(),

@@ -483,9 +483,10 @@ impl Port {
     /// Waits for the exchange's answer to an authorised order or list, until the deadline of the request.
     async fn await_exchange(self: &Arc<Self>, id: u64, placement: &Placement) -> Outcome {
         // Binance answers a market, IOC or FOK order with its final status, so such an order must close
-        // first.
+        // first. Any other answer has the fills that the order got on its arrival.
         let is_answered = |order: &Arc<Order>| {
-            order.stage.is_closed() || (order.stage == Stage::Open && !order.terms.is_immediate())
+            let rests = order.stage == Stage::Open && !order.terms.is_immediate() && !order.awaits_fills;
+            order.stage.is_closed() || rests
         };
         let limit = placement.deadline.limit;
         let group = self.wait_for(id, limit, |group| group.orders().iter().all(is_answered)).await;

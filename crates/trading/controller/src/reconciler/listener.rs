@@ -123,7 +123,7 @@ impl Reconciler<'_> {
                 let id = report.venue_order_id.clone().filter(|id| id.as_stop().is_some())?;
                 Some((report.account.clone(), report.symbol.clone(), id))
             }));
-            self.controller.record_without_duplicates(reports).await;
+            self.controller.record_events(reports).await;
             self.query_resting(&closed_legs);
             self.query_unknown_stops(&stops);
 

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use controller::limits::EVENT_WAIT_MAX;
 use domain::orders::Status;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
@@ -56,6 +57,22 @@ async fn immediate_fill_keeps_details_of_event() {
         logged.venue.ends.filled && logged.venue.fills.iter().any(|(_, fill)| fill.maker == Some(false))
     })
     .await;
+}
+
+/// By its event `NEW` a bot would take an order for open that the answer shows as filled.
+#[tokio::test(start_paused = true)]
+async fn events_wait_briefly_for_the_answer() {
+    let mut harness = Harness::open().await;
+    until_events_arrive(&mut harness).await;
+
+    for answer_after in [EVENT_WAIT_MAX / 2, EVENT_WAIT_MAX * 4] {
+        harness.fault_next("POST", &json!({"delay": {"after_ms": answer_after.as_millis()}})).await;
+        let order = harness.buy().await;
+
+        let took = harness.until_status(order, &[Status::Open]).await;
+        let expected = answer_after.min(EVENT_WAIT_MAX);
+        assert!(took.abs_diff(expected) < Duration::from_millis(30), "{took:?} instead of {expected:?}");
+    }
 }
 
 /// The stream stays connected, so nothing shows that an event is lost. The regular comparison, every 30 s,
