@@ -257,7 +257,7 @@ impl CircuitBreaker {
         }
 
         let cause = (result != VenueCallResult::Answered).then(|| self.last_cause());
-        let reason = cause.as_deref().unwrap_or("the trial orders were answered");
+        let reason = cause.as_deref().unwrap_or("orders were answered");
         self.decide(reason, |failures, now, breaker| failures.record(now, call, result, breaker));
     }
 

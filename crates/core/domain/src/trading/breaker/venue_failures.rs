@@ -197,8 +197,7 @@ impl VenueFailures {
 
     /// Returns whether failed orders hold the breaker open, and its pause has had no early trial.
     pub fn allows_early_trial(&self, now: LogTime, breaker: &Breaker) -> bool {
-        let is_by_orders = breaker.phase == Phase::Open && !breaker.is_outage() && !breaker.is_unreachable();
-        is_by_orders && now < breaker.until && self.rest_of_tried_pause(now).is_none()
+        is_opened_by_orders(breaker) && now < breaker.until && self.rest_of_tried_pause(now).is_none()
     }
 
     /// Begins the trial before the pause has ended, because test orders were answered. They do not prove that
@@ -227,6 +226,9 @@ impl VenueFailures {
     }
 
     /// Counts an answered call. Closes a half-open breaker once all its trial orders are answered.
+    ///
+    /// Stops and exits pass a breaker that failed orders have opened. Unlike a test order, such an order
+    /// proves that orders work, so it begins a further trial in a pause that has had its early one.
     fn count_answer(
         &mut self,
         now: LogTime,
@@ -236,7 +238,12 @@ impl VenueFailures {
         // `false`: the call has not failed.
         self.windows[call as usize].count(now, false);
         self.answered_since.get_or_insert(now);
-        if breaker?.phase != Phase::HalfOpen || call != Call::Order {
+
+        let current = breaker.filter(|_| call == Call::Order)?;
+        if is_opened_by_orders(current) && self.rest_of_tried_pause(now).is_some() {
+            return Some(transition_to(Phase::HalfOpen, breaker));
+        }
+        if current.phase != Phase::HalfOpen {
             return None;
         }
 
@@ -329,6 +336,11 @@ impl Window {
         // A desk that trades little never has enough calls for a rate.
         self.failed_in_a_row >= BREAKER_FAILURES_IN_A_ROW || is_rate_high
     }
+}
+
+/// Returns whether failed orders hold a breaker open.
+fn is_opened_by_orders(breaker: &Breaker) -> bool {
+    breaker.phase == Phase::Open && !breaker.is_outage() && !breaker.is_unreachable()
 }
 
 /// Returns a transition without a pause that keeps the count of openings.

@@ -164,6 +164,23 @@ fn failed_early_trial_resumes_the_pause() {
     assert_eq!(bench.decide(VenueFailures::begin_early_trial), Phase::HalfOpen);
 }
 
+/// The first answer is that of an order from before the opening, and the last that of a stop or an exit.
+#[test]
+fn answered_order_begins_further_trial() {
+    let mut bench = Bench::default();
+    bench.fail_orders(BREAKER_FAILURES_IN_A_ROW);
+    let until = bench.breaker.as_ref().unwrap().until;
+    assert_eq!(bench.record(Call::Order, VenueCallResult::Answered), Phase::Open);
+
+    bench.decide(VenueFailures::begin_early_trial);
+    bench.fail_orders(1);
+    assert_eq!(bench.record(Call::Cancel, VenueCallResult::Answered), Phase::Open);
+    assert_eq!(bench.record(Call::Order, VenueCallResult::Answered), Phase::HalfOpen);
+
+    bench.fail_orders(1);
+    assert_eq!(bench.breaker.as_ref().unwrap().until, until, "its failure doubles nothing");
+}
+
 #[test]
 fn only_failed_orders_allow_early_trial() {
     let causes: [fn(&mut Bench) -> Phase; 4] = [
