@@ -130,6 +130,10 @@ pub(crate) fn show(state: &State, what: &str, wall_ms: i64) -> Result<Vec<String
         "statement" => lines = desk_journal::statement(state, None),
         "first_revision" => lines = desk_journal::statement(state, Some(1)),
         "problems" => lines.extend(status::risk_problems(state.desk(), wall_ms).iter().map(problem)),
+        "unresolved" => {
+            let accounts = status::gateway_accounts(state.desk(), TermAndTime { term: 1, now: state.now() });
+            lines.extend(accounts.iter().map(|account| format!("{}: {}", account.id, account.unresolved)));
+        }
         "day" => {
             lines.push(format!("day {}", state.trading().counters.day.0));
             for (key, day) in

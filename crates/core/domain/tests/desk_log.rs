@@ -286,6 +286,7 @@ scripts! { Script, "tests/desk_log",
     suspension_keeps_list
     suspension_loosens_nothing
     switches
+    trades_follow_their_quantity
     trading_day
     trailing_stops
     trial_admits_cancel

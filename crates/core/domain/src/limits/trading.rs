@@ -245,6 +245,9 @@ pub const TRIAL_ANSWER_MS_MAX: u64 = 12_000;
 /// problem.
 pub const UNRESOLVED_COUNT_MAX: usize = 1_000;
 
+/// Time after the report of a filled quantity in which its missing trades are no problem yet.
+pub const TRADES_WAIT_MS: u64 = 2_000;
+
 /// Time after which a stop that the cluster has canceled for a sale counts as lost, if its position remains.
 /// A sale takes a fraction of it, and the problem must show within 10 s.
 pub const LIFTED_MS_MAX: u64 = 5_000;

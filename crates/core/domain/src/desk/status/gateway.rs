@@ -1,13 +1,13 @@
 //! Status of the gateway accounts.
 
-use crate::AccountId;
 use crate::desk::DeskView;
-use crate::limits::UNRESOLVED_COUNT_MAX;
-use crate::orders::TermAndTime;
+use crate::limits::{TRADES_WAIT_MS, UNRESOLVED_COUNT_MAX};
 use crate::orders::reason::Mode;
 use crate::orders::status::is_unresolved;
+use crate::orders::{Order, TermAndTime};
 use crate::trading::account::AccountMode;
 use crate::trading::block::TradingBlocks;
+use crate::{AccountId, LogTime};
 
 /// Status of an account of mode `gateway`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,5 +51,11 @@ fn gateway_account(desk: DeskView<'_>, id: &AccountId, present: TermAndTime) -> 
 
 fn count_unresolved(desk: DeskView<'_>, account: &AccountId, present: TermAndTime) -> usize {
     let unresolved = desk.orders.pending(account).filter(|row| is_unresolved(row, &row.venue, present));
-    unresolved.take(UNRESOLVED_COUNT_MAX).count()
+    unresolved.filter(|row| !expects_trades(row, present.now)).take(UNRESOLVED_COUNT_MAX).count()
+}
+
+/// Returns whether the trades that an order lacks can still be on their way. The exchange often reports the
+/// filled quantity first, and that is no problem.
+fn expects_trades(order: &Order, now: LogTime) -> bool {
+    order.flags().fills_pending && now < order.updated_at.plus_ms(TRADES_WAIT_MS)
 }
