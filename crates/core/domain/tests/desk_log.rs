@@ -249,6 +249,7 @@ scripts! { Script, "tests/desk_log",
     sale_by_hand
     spot_has_no_expiry
     stand_in_covers_added_coins
+    stand_in_follows_first_stop
     stand_in_follows_late_obstacle
     stand_in_follows_recent_fill
     stand_in_follows_refused_stop
@@ -256,9 +257,13 @@ scripts! { Script, "tests/desk_log",
     stand_in_hides_no_failed_exit
     stand_in_leaves_remainder
     stand_in_leaves_with_position
+    stand_in_never_buys_on_spot
     stand_in_obeys_operator
+    stand_in_outlasts_filled_target
     stand_in_outlasts_other_stop
     stand_in_respects_partial_cover
+    stand_in_spares_unactivated_stop
+    stand_in_waits_for_strategy
     stand_in_waits_only_briefly
     stand_ins_are_limited
     state_goes_with_order

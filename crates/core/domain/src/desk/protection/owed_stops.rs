@@ -32,7 +32,8 @@ pub(super) fn note_refused_cancel(desk: &mut DeskMut<'_>, order: &Order, reasons
     }
 }
 
-/// Follows a stop or an exit that the cluster has refused, after the cancel of a stop or together with it.
+/// Follows a stop or an exit that the cluster has refused: after the cancel of a stop, together with it, or
+/// while an obstacle lasts. A first stop that is refused for its own terms leaves no debt.
 pub(super) fn note_refused_order(
     desk: &mut DeskMut<'_>,
     intent: &Intent,
@@ -49,7 +50,8 @@ pub(super) fn note_refused_order(
     let asked = (is_valid && intent.order_type.is_stop_loss()).then(|| StopTerms::of(intent));
 
     let moves_stop = asked.is_some() && matches!(overlap, Overlap::Both | Overlap::Greater { .. });
-    if moves_stop || canceled_by_bot(desk.view(), &key).is_some() {
+    let meets_obstacle = asked.as_ref().is_some_and(|terms| is_obstructed(desk, &key, terms));
+    if moves_stop || meets_obstacle || canceled_by_bot(desk.view(), &key).is_some() {
         owe(desk, &key, asked);
     }
 }
@@ -106,13 +108,16 @@ fn expect_next_stop(desk: &mut DeskMut<'_>, key: &PositionKey) {
 }
 
 fn owe_if_obstructed(desk: &mut DeskMut<'_>, key: &PositionKey) {
-    let Some(terms) = last_terms(desk.view(), key) else { return };
-
-    let wall_ms = desk.clock.wall_ms().unwrap_or_default();
-    let request = CheckContext::new(desk.present(), Sender::Cluster, None, wall_ms);
-    if !desk.risk().obstacles_to_exit(key, Some(&terms.trader), &request).is_empty() {
+    if last_terms(desk.view(), key).is_some_and(|terms| is_obstructed(desk, key, &terms)) {
         owe(desk, key, None);
     }
+}
+
+/// Returns whether an obstacle keeps the bot of a stop from managing its position.
+fn is_obstructed(desk: &DeskMut<'_>, key: &PositionKey, terms: &StopTerms) -> bool {
+    let wall_ms = desk.clock.wall_ms().unwrap_or_default();
+    let request = CheckContext::new(desk.present(), Sender::Cluster, None, wall_ms);
+    !desk.risk().obstacles_to_exit(key, Some(&terms.trader), &request).is_empty()
 }
 
 /// Records a debt, if a part of the position has no stop although its bot has wanted one. `asked` has the
@@ -135,7 +140,7 @@ fn owe(desk: &mut DeskMut<'_>, key: &PositionKey, asked: Option<StopTerms>) {
 
 /// Returns whether a position is protected, and no operator has decided that it goes without a stop.
 fn can_be_owed(desk: DeskView<'_>, key: &PositionKey) -> bool {
-    if desk.clock.level < level::STAND_IN_STOPS || desk.strategy_of(key).is_none() || !desk.protects(key) {
+    if desk.clock.level < level::STAND_IN_STOPS || key.holder.strategy().is_none() || !desk.protects(key) {
         return false;
     }
 
@@ -147,10 +152,7 @@ fn can_be_owed(desk: DeskView<'_>, key: &PositionKey) -> bool {
     let market = desk.trading.configuration.market_of(&key.account);
     let is_strict =
         |subject| switches.kills.contains_key(&subject) && !switches.admits_stops(&subject, market);
-
-    // On Spot the cluster only sells.
-    let is_short_on_spot = market == Market::Spot && desk.risk().closing_side(key) == Side::Buy;
-    !is_given_up && !is_short_on_spot && !desk.risk().subjects_of(key, None).any(is_strict)
+    !is_given_up && !desk.risk().subjects_of(key, None).any(is_strict)
 }
 
 /// Returns the terms of the last stop that the bot has placed for a position; `None` if that still awaits its
@@ -196,13 +198,20 @@ pub(crate) fn awaits_bot(desk: DeskView<'_>, key: &PositionKey, now: LogTime) ->
     canceled.is_some_and(|stop| now < stop.updated_at.plus_ms(STAND_IN_WAIT_MS))
 }
 
-/// Returns the part of a position that no stop covers, not even an unconfirmed one, and that can have one. On
+/// Returns the part of a position that has no stop, not even an unconfirmed one, and that can have one. On
 /// Spot the coins of an open sale cannot, and the bot does not know those of its earlier trades.
 pub(crate) fn owed_quantity(desk: DeskView<'_>, key: &PositionKey) -> Total {
-    let uncovered = PositionStops::of(desk, key).cover_by(Counted::All).uncovered;
-    match desk.trading.configuration.market_of(&key.account) {
-        Market::Linear => uncovered,
-        Market::Spot => uncovered.min(desk.risk().certainly_held(key)).minus(desk.trading.remainder(key)),
+    let stops = PositionStops::of(desk, key);
+
+    // A stop that awaits its activation is no cover, but it is all that its bot wants for that part.
+    let unactivated = stops.of_kind(StopKind::Unactivated).filter_map(|stop| stop.open_quantity());
+    let without_stop = stops.cover_by(Counted::All).uncovered.minus(unactivated.map(Total::from).sum());
+
+    match (desk.trading.configuration.market_of(&key.account), desk.risk().closing_side(key)) {
+        (Market::Spot, Side::Sell) => {
+            without_stop.min(desk.risk().certainly_held(key)).minus(desk.trading.remainder(key))
+        }
+        _ => without_stop,
     }
 }
 
@@ -215,7 +224,8 @@ fn lacks_cover(desk: DeskView<'_>, key: &PositionKey) -> bool {
     let side = desk.risk().closing_side(key);
     let is_undecided = |order: &&Row| {
         let is_exit = order.position_key() == *key && order.side() == Some(side);
-        is_exit && (!desk.orders.is_resting(order) || !order.cancels.is_empty())
+        let is_ending = !order.cancels.is_empty() || position_stops::has_ended_with_other_leg(desk, order);
+        is_exit && (is_ending || !desk.orders.is_resting(order))
     };
     !desk.is_dust(key, owed_quantity(desk, key))
         || desk.orders.open_in(&key.account, &key.symbol).iter().any(is_undecided)

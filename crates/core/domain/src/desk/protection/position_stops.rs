@@ -283,7 +283,14 @@ pub(super) fn current_holder(desk: DeskView<'_>, key: PositionKey) -> PositionKe
 
 /// Returns whether a position can count on an open order. The venue no longer finds a forgotten one.
 fn can_be_counted_on(desk: DeskView<'_>, order: &Order) -> bool {
-    !desk.has_firm_cancel(order) && !order.flags().forgotten
+    !desk.has_firm_cancel(order) && !order.flags().forgotten && !has_ended_with_other_leg(desk, order)
+}
+
+/// Returns whether the other leg of an order's list has traded. The venue has ended this one then, although
+/// its report can come later.
+pub(super) fn has_ended_with_other_leg(desk: DeskView<'_>, order: &Order) -> bool {
+    desk.clock.level >= level::STAND_IN_STOPS
+        && desk.other_leg(order).is_some_and(|leg| leg.venue.filled().is_positive())
 }
 
 /// Returns whether an order is a stop that is not held, and has no firm cancel. For a list, either leg

@@ -88,13 +88,19 @@ fn due_step(desk: DeskView<'_>, key: &PositionKey, present: TermAndTime) -> Opti
 
 // Placing.
 
-/// Returns whether a switch, a mode or the state of the venue keeps a stand-in from being placed now.
+/// Returns whether a stand-in cannot be placed now. The debt stays, and becomes a problem.
 fn is_held_back(desk: DeskView<'_>, key: &PositionKey, terms: &StopTerms, present: TermAndTime) -> bool {
     // An order in an outage gets an unknown outcome, and the next one would have to wait for its proof.
     let account = desk.trading.configuration.account(&key.account);
     let breaker = account.and_then(|account| desk.trading.breakers.get(&account.venue));
 
+    // On Spot the cluster only sells: a purchase would take the account's coins further from zero.
+    let is_short_on_spot = desk.trading.configuration.market_of(&key.account) == Market::Spot
+        && desk.risk().closing_side(key) == Side::Buy;
+
     breaker.is_some_and(Breaker::is_outage)
+        || is_short_on_spot
+        || desk.trading.configuration.missing_name(key).is_some()
         || !desk.risk().admits_missing_stop(key, &terms.trader)
         || !kill_switch::reasons_against_reinstating(desk, key, present).is_empty()
 }
