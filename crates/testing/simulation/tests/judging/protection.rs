@@ -175,6 +175,10 @@ fn flatten_must_sell_after_its_cancel() {
     canceled().cluster_sells(10, NOW + NOTICE_MS).has(&[]);
     canceled().cluster_sells(10, NOW + NOTICE_MS + 1).has(&[Harm::StopCanceledByFlatten]);
 
+    let put_back = |at_ms| canceled().bot_trades("trend", 5).order("again", "trend", -10, at_ms, NEVER);
+    put_back(NOW + NOTICE_MS).has(&[]);
+    put_back(NOW + NOTICE_MS + 1).has(&[Harm::StopCanceledByFlatten]);
+
     let calm_ms = NOW + 20_000;
     let in_outage = || canceled().with(|record| record.outages.push(0..calm_ms));
     in_outage().cluster_sells(10, calm_ms + RECOVERY_MS).has(&[]);
@@ -215,6 +219,13 @@ fn earlier_obstacle_must_refuse_the_cancel() {
     breaker("standbys_missing").has(&[]);
     breaker("symbols_closed").has(&[]);
     breaker("breaker_open").has(&[Harm::NextStopRefused(Obstacle::Breaker)]);
+
+    let on_trial = || {
+        let failing = breaker("breaker_open").with(|record| record.outages.push(0..NOW + 500));
+        failing.with(|record| record.statuses[0].problems[0].1 = "is half open".into())
+    };
+    on_trial().has(&[Harm::NextStopRefused(Obstacle::Breaker)]);
+    on_trial().with(|record| record.owes_cover = true).has(&[]);
 
     let paused =
         || moved("UNRECONCILED").status(NOW - 1, "account_closed", "").status(NOW + 9, "account_closed", "");
@@ -509,6 +520,19 @@ fn refused_cancel_needs_stand_in() {
     let after_outage = |ms| owed().with(|record| record.outages.push(NOW..due)).status(due + ms, "", "");
     after_outage(AFTER_OUTAGE_MS - 1).has(&[]);
     after_outage(AFTER_OUTAGE_MS).has(&[Harm::CoverWithheld]);
+}
+
+#[test]
+fn short_spot_position_needs_problem() {
+    let turn_round = |record: &mut Record| {
+        record.orders.iter_mut().for_each(|order| order.quantity = -order.quantity);
+        record.trades.iter_mut().for_each(|trade| trade.quantity = -trade.quantity);
+    };
+    let short = |code| owed().with(turn_round).status(NOW + NOTICE_MS, code, "trend in BTCUSDT");
+
+    short("stop_lost").has(&[]);
+    short("standbys_missing").has(&[Harm::CoverWithheld]);
+    short("stop_lost").with(|record| record.is_futures = true).has(&[Harm::CoverWithheld]);
 }
 
 #[test]

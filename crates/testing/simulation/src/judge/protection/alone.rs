@@ -61,7 +61,7 @@ fn owed_since(record: &Record, cancel: &Request) -> Option<u64> {
     record.cancel_by_bot(stop).filter(|first| std::ptr::eq(*first, cancel))?;
     let next = record.stops_and_exits(&stop.strategy).find(|next| next.sent_ms >= stop.closed_ms);
     let turn = record.bare_after(stop)?.start..next.map_or(NEVER, |next| next.sent_ms);
-    let turn = turn.start..turn.end.min(cancel.sent_ms + NEXT_STOP_MS);
+    let turn = turn.start.max(cancel.sent_ms)..turn.end.min(cancel.sent_ms + NEXT_STOP_MS);
 
     let switch = record.commands.iter().find(|command| {
         let is_switch = command.act.control() == Some(Control::KillSwitch);

@@ -55,10 +55,6 @@ fn lost_stop<'a>(record: &'a Record, stop: &'a Order) -> Vec<Finding<'a>> {
         }
     };
 
-    let is_named = |status: &Status| {
-        let mut problems = status.problems.iter().filter(|(code, _)| OF_LOST_STOP.contains(&code.as_str()));
-        problems.any(|(_, text)| names_position(record, text, &stop.strategy))
-    };
     let finding = |status: &Status| Finding {
         order: Some(stop),
         request,
@@ -66,9 +62,14 @@ fn lost_stop<'a>(record: &'a Record, stop: &'a Order) -> Vec<Finding<'a>> {
     };
     record
         .statuses_in(lost_ms + NOTICE_MS..bare.end)
-        .filter(|status| !is_named(status))
+        .filter(|status| !reports_lost_stop(record, status, &stop.strategy))
         .map(finding)
         .collect()
+}
+
+pub(super) fn reports_lost_stop(record: &Record, status: &Status, strategy: &str) -> bool {
+    let mut problems = status.problems.iter().filter(|(code, _)| OF_LOST_STOP.contains(&code.as_str()));
+    problems.any(|(_, text)| names_position(record, text, strategy))
 }
 
 /// Returns whether a text names the symbol of a strategy, and no other strategy.

@@ -230,8 +230,9 @@ impl<'a> Bot<'a> {
     async fn held(&mut self) -> Option<Option<Decimal>> {
         let position = self.session.position().await?;
         // On Spot the fee is taken from the bought coins. The bot ignores that, and believes that it has all
-        // of them.
-        let differs_by_fees = self.load.is_spot() && (position - self.entered).abs() < DUST;
+        // of them. It does notice half an addition, even after the fee of a long history.
+        let surplus = position - self.entered;
+        let differs_by_fees = self.load.is_spot() && -DUST < surplus && surplus < DUST / Decimal::TWO;
 
         let held = if differs_by_fees { self.entered } else { position.trunc_with_scale(3) };
         Some((held.abs() > DUST).then_some(held))

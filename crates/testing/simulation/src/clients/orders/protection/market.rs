@@ -68,6 +68,10 @@ async fn fill_additions(load: &ProtectionLoad) {
             let fill = json!({"product": product(load), "account": IDENTITY.account, "symbol": symbol,
                               "client_order_id": order.id, "quantity": quantity});
             post("/fill", &fill).await;
+
+            // The fill has made its limit the last price, which can be far from the market.
+            let price = load.price.lock().to_string();
+            post("/price", &json!({"product": product(load), "symbol": symbol, "price": price})).await;
         }
     }
 }

@@ -1,7 +1,7 @@
 //! Excuses for a bot that was worse off than alone.
 
 use crate::judge::protection::record::{Act, Command, Control, Record};
-use crate::judge::protection::{Finding, Harm, IN_FLIGHT_MS, NOTICE_MS, RECOVERY_MS};
+use crate::judge::protection::{Finding, Harm, IN_FLIGHT_MS, NOTICE_MS, RECOVERY_MS, silence};
 
 /// Excuses a refusal while an operator holds the breaker open, or while the cluster reads the account anew
 /// for a changed desk or after a restore.
@@ -31,6 +31,15 @@ pub(super) fn awaits_proof(record: &Record, finding: &Finding<'_>) -> Option<boo
 
     let is_delay = matches!(finding.harm, Harm::OrderHeldBack | Harm::CoverWithheld | Harm::StandInLeft);
     Some(is_delay && is_unknown && record.has_outage_in(since(RECOVERY_MS)))
+}
+
+/// Excuses a short position on Spot that `status` names. A stand-in would buy, and so take the account's coins
+/// further from zero.
+pub(super) fn short_on_spot(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    let is_short = !record.is_futures && record.position(&finding.subject, finding.at_ms).is_sign_negative();
+    let status = record.statuses_in(finding.at_ms..record.end_ms).next()?;
+    let is_named = silence::reports_lost_stop(record, status, &finding.subject);
+    Some(finding.harm == Harm::CoverWithheld && is_short && is_named)
 }
 
 /// Excuses a bare position for which no stand-in may be placed: under `halted`, a flatten or a mass cancel

@@ -41,12 +41,17 @@ pub(super) fn narrow_flatten(record: &Record, finding: &Finding<'_>) -> Option<b
 /// Excuses a flatten on Spot that left a position unprotected for at most [`NOTICE_MS`]. A stop locks the
 /// coins there, so it must be canceled before the sale.
 pub(super) fn prompt_sale(record: &Record, finding: &Finding<'_>) -> Option<bool> {
-    let bare = record.bare_after(finding.order?)?;
-    Some(
-        finding.harm == Harm::StopCanceledByFlatten
-            && !record.is_futures
-            && bare.end - bare.start <= NOTICE_MS,
-    )
+    let stop = finding.order?;
+    let bare = record.bare_after(stop)?;
+
+    // The stop can have covered only a part, so that the position is still bare after its return.
+    let is_put_back = record.stops().any(|next| {
+        let is_prompt = (bare.start..=bare.start + NOTICE_MS).contains(&next.placed_ms);
+        is_prompt && next.strategy == stop.strategy && next.quantity == stop.quantity
+    });
+
+    let is_prompt = bare.end - bare.start <= NOTICE_MS || is_put_back;
+    Some(finding.harm == Harm::StopCanceledByFlatten && !record.is_futures && is_prompt)
 }
 
 /// Excuses a flatten on Spot that canceled a stop just before an outage that the cluster could not know of,
@@ -185,5 +190,10 @@ fn was_blocked(record: &Record, strategy: &str, time: Range<u64>) -> bool {
     // Pauses of different lengths are two, also if a restore has lost the order between them.
     let mut closures = before.problems.iter().filter(|(code, _)| code == "account_closed");
     let is_closed = closures.any(|closure| after.problems.contains(closure)) && !has_opened;
-    has_lasted("breaker_open", "") || has_lasted("symbols_closed", &record.symbols[strategy]) || is_closed
+
+    // A cluster that owes cover lets a bot cancel its stop while the breaker is half-open.
+    let is_on_trial = record.owes_cover && before.problems.iter().any(|(_, text)| text.contains("half open"));
+    let is_broken = has_lasted("breaker_open", "") && !is_on_trial;
+
+    is_broken || has_lasted("symbols_closed", &record.symbols[strategy]) || is_closed
 }

@@ -124,6 +124,7 @@ impl Excuse {
             name: "an operator's command or a restore admits no stand-in stop",
             applies: alone::no_stand_in,
         },
+        Self { name: "on Spot the cluster never buys, and reports the stop", applies: alone::short_on_spot },
     ];
 
     /// Returns the first excuse that applies to a finding.
