@@ -54,7 +54,9 @@ class LostQuorum(Faults):
 class LostOrder(Faults):
     def test_lost_order_expires(self):
         self.desk.fault("drop_request")
-        order = self.port.ok("POST order", RESTING)
+        # The bot must get on with its other positions long before the 8 s of a request have passed.
+        with ThreadPoolExecutor() as pool:
+            order = pool.submit(self.port.ok, "POST order", RESTING).result(timeout=6)
         self.assertEqual((order["status"], self.port.query(order)["status"]), ("NEW", "NEW"))
         self.assertEqual(self.desk.orders()[order["orderId"]]["status"], "SUBMIT_UNKNOWN")
         # In the next term it closes only its own symbol.

@@ -19,6 +19,10 @@ pub(crate) const RECONCILIATION_PAUSE: Duration = Duration::from_millis(50);
 /// Pause before the cancel of a stop is repeated while the circuit breaker is open. Each attempt is logged.
 pub(crate) const KEPT_STOP_PAUSE: Duration = Duration::from_secs(1);
 
+/// Wait for the event of an order whose request has failed with an unknown outcome. The proof that it was not
+/// placed takes much longer, and a bot with one loop manages no other position until it has its answer.
+pub(crate) const UNKNOWN_ORDER_WAIT: Duration = Duration::from_secs(1);
+
 /// Time after which an awaited order is read from the log: the node of the watch may hang.
 pub(crate) const ORDER_POLL_INTERVAL: Duration = Duration::from_millis(500);
 

@@ -36,6 +36,8 @@ pub(crate) struct Order {
     /// Its place in a list, if it is in one. An adopted leg has it once the view has both legs.
     pub(crate) leg: Option<Leg>,
     pub(crate) stage: Stage,
+    /// Whether its request has ended without showing if the exchange has it.
+    pub(crate) has_unknown_outcome: bool,
     pub(crate) origin: Origin,
     /// Whether the cluster has placed it: for a flatten, or as a stand-in stop.
     pub(crate) is_closing: bool,
@@ -157,6 +159,7 @@ impl Order {
 
         let is_closing = has_flag(&order, "closing");
         let awaits_fills = awaits_fills(&order);
+        let has_unknown_outcome = order.status() == OrderStatus::SubmitUnknown && order.reason.is_some();
         let forced = order.forced();
         let key =
             if origin == Origin::Submitted { order.key } else { external_key(&order, origin, known_id) };
@@ -170,6 +173,7 @@ impl Order {
             terms,
             leg,
             stage,
+            has_unknown_outcome,
             origin,
             is_closing,
             forced,

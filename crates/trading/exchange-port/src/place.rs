@@ -2,7 +2,7 @@
 //! disconnects does not interrupt it.
 //!
 //! ```text
-//! the symbol's lock ─▶ Submit ─┬─ authorised ─▶ the exchange's answer; `NEW` after 8 s without one
+//! the symbol's lock ─▶ Submit ─┬─ authorised ─▶ the exchange's answer; without one, `NEW` within 8 s
 //!                        ▲     ├─ unreconciled ─┐
 //!                        └─────┼────────────────┘ until the retry deadline
 //!                              ├─ refused ─▶ an error; a held order is withdrawn
@@ -29,7 +29,7 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::cluster::Deadline;
 use crate::group::Group;
-use crate::limits::{HOLD_MS, PLACEMENTS_MAX, RECONCILIATION_PAUSE};
+use crate::limits::{HOLD_MS, PLACEMENTS_MAX, RECONCILIATION_PAUSE, UNKNOWN_ORDER_WAIT};
 use crate::name::{KeyTimes, Name};
 use crate::order::{Order, Stage};
 use crate::placement::{Kind, Placement};
@@ -488,8 +488,12 @@ impl Port {
             let rests = order.stage == Stage::Open && !order.terms.is_immediate() && !order.awaits_fills;
             order.stage.is_closed() || rests
         };
+        let has_answer = |group: &Group| group.orders().iter().all(is_answered);
         let limit = placement.deadline.limit;
-        let group = self.wait_for(id, limit, |group| group.orders().iter().all(is_answered)).await;
+        self.wait_for(id, limit, |group| has_answer(group) || group.first().has_unknown_outcome).await;
+
+        // Without an answer, an event can still show the order.
+        let group = self.wait_for(id, limit.min(Instant::now() + UNKNOWN_ORDER_WAIT), has_answer).await;
 
         // A replacement also waits until the old order is closed. A bot that keeps its orders by client order
         // id would take a later `CANCELED` for that of the new order.
