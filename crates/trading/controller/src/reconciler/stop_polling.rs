@@ -126,8 +126,10 @@ impl Reconciler<'_> {
             self.handle.event_watch.lock().note_ended_stop(age);
         }
 
+        // The target of its list has ended with it, and would count against the bot's next stop.
         let mut progress = self.progress.lock();
         progress.unlisted.insert(stop.id);
+        progress.unlisted.extend(stop.other_leg());
         if let Some(symbol) = progress.symbols.get_mut(stop.symbol()) {
             symbol.request_read(Priority::Urgent);
         }

@@ -235,6 +235,22 @@ async fn lost_lease_keeps_protective_list_whole() {
     assert_eq!(harness.cancel_requests().await, 1);
 }
 
+/// Only the stop of a position is polled. Its end must reveal that of its target too.
+#[tokio::test(start_paused = true)]
+async fn polled_stop_reveals_end_of_target() {
+    let mut harness = open().await;
+    harness.buy_spot(&symbol(3), "2").await;
+    let [stop, target] = harness.resting_oco().await;
+
+    // The comparison that follows the take-over must be over, and the next one comes 28 s later.
+    sleep(Duration::from_secs(12)).await;
+
+    crate::silent_stream::set_silent(&harness, true).await;
+    harness.call_simulator("POST", "/price", json!({"symbol": symbol(3), "price": "96.5"})).await;
+    harness.until_status(stop, &[Status::Filled]).await;
+    assert!(harness.until_status(target, &[Status::Expired]).await < Duration::from_secs(1));
+}
+
 /// The events of both legs are lost, and only the one that closes the list arrives. It must make the leader
 /// query the legs at once.
 #[tokio::test(start_paused = true)]
