@@ -203,13 +203,17 @@ impl Record {
     /// Returns whether a position is *bare*: the active stops of its strategy leave more than dust uncovered.
     /// A stop that waits for its activation price counts, because its bot has chosen that risk.
     pub(super) fn is_bare(&self, strategy: &str, at_ms: u64) -> bool {
+        self.uncovered(strategy, at_ms) > self.dust
+    }
+
+    fn uncovered(&self, strategy: &str, at_ms: u64) -> Decimal {
         let position = self.position(strategy, at_ms);
         let stops = self.stops().filter(|stop| {
             let is_against = stop.quantity * position < Decimal::ZERO;
             stop.strategy == strategy && is_against && (stop.placed_ms..stop.cover_end_ms()).contains(&at_ms)
         });
         let covered: Decimal = stops.map(|stop| stop.quantity.abs()).sum();
-        position.abs() - covered > self.dust
+        position.abs() - covered
     }
 
     /// Returns the time for which the end of a stop has left its position bare; `None` if it did not.
@@ -221,10 +225,15 @@ impl Record {
             return None;
         }
 
+        // A stop can have covered only a part. The rest was bare before, so the next stop need not cover it.
+        let before = self.uncovered(&stop.strategy, start - 1).max(Decimal::ZERO);
+        let own_stops = self.stops().filter(|next| next.strategy == stop.strategy).map(|next| next.placed_ms);
+        let returns = own_stops.filter(|at_ms| self.uncovered(&stop.strategy, *at_ms) - before <= self.dust);
+
         // Only a new stop or a trade can end that time. Otherwise it lasts until the end of the run.
-        let changes =
-            self.stops().map(|next| next.placed_ms).chain(self.trades.iter().map(|trade| trade.at_ms));
-        let end = changes.filter(|at_ms| *at_ms > start && !self.is_bare(&stop.strategy, *at_ms)).min();
+        let trades = self.trades.iter().map(|trade| trade.at_ms);
+        let sales = trades.filter(|at_ms| !self.is_bare(&stop.strategy, *at_ms));
+        let end = returns.chain(sales).filter(|at_ms| *at_ms > start).min();
         Some(start..end.unwrap_or(self.end_ms.max(start)))
     }
 

@@ -63,7 +63,11 @@ async fn fill_additions(load: &ProtectionLoad) {
 
         let orders = reads::orders(load, &ledger().await);
         let resting = orders.iter().filter(|(_, order)| !order.is_stop && order.closed_ms == NEVER);
-        for (symbol, order) in resting.filter(|(symbol, _)| symbol != Protection::SYMBOLS[2]) {
+        let is_halted =
+            |symbol| symbol == Protection::SYMBOLS[0] && load.has(Disturbance::SymbolHalted, now_ms());
+        for (symbol, order) in
+            resting.filter(|(symbol, _)| symbol != Protection::SYMBOLS[2] && !is_halted(symbol.as_str()))
+        {
             let quantity = Decimal::new(ADDED_LOTS / 2, 3).to_string();
             let fill = json!({"product": product(load), "account": IDENTITY.account, "symbol": symbol,
                               "client_order_id": order.id, "quantity": quantity});

@@ -61,10 +61,16 @@ fn was_obstructed(record: &Record, stop: &Order, time: &Range<u64>) -> bool {
     })
 }
 
-/// Excuses the cancel of a stop that the cluster had placed, if that left no position bare.
+/// Excuses the cancel of a stop that the cluster had placed, if that left no position bare. After a restore
+/// it cannot tell its own stops from those of a bot, and cancels each that has outlived its position.
 pub(super) fn surplus_stand_in(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let stop = finding.order.filter(|order| order.is_stop)?;
-    Some(finding.harm == Harm::LateCancel && record.is_of_cluster(stop) && record.bare_after(stop).is_none())
+    let is_restored =
+        record.restored_ms.is_some_and(|at_ms| (stop.placed_ms..stop.closed_ms).contains(&at_ms));
+    let is_left = is_restored && record.flat_ms(&stop.strategy, stop.closed_ms) > stop.placed_ms;
+
+    let is_surplus = (record.is_of_cluster(stop) || is_left) && record.bare_after(stop).is_none();
+    Some(finding.harm == Harm::LateCancel && is_surplus)
 }
 
 /// Excuses a control that returned if its release followed a command that no node had confirmed. That command

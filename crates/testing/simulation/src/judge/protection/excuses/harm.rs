@@ -41,16 +41,8 @@ pub(super) fn narrow_flatten(record: &Record, finding: &Finding<'_>) -> Option<b
 /// Excuses a flatten on Spot that left a position unprotected for at most [`NOTICE_MS`]. A stop locks the
 /// coins there, so it must be canceled before the sale.
 pub(super) fn prompt_sale(record: &Record, finding: &Finding<'_>) -> Option<bool> {
-    let stop = finding.order?;
-    let bare = record.bare_after(stop)?;
-
-    // The stop can have covered only a part, so that the position is still bare after its return.
-    let is_put_back = record.stops().any(|next| {
-        let is_prompt = (bare.start..=bare.start + NOTICE_MS).contains(&next.placed_ms);
-        is_prompt && next.strategy == stop.strategy && next.quantity == stop.quantity
-    });
-
-    let is_prompt = bare.end - bare.start <= NOTICE_MS || is_put_back;
+    let bare = record.bare_after(finding.order?)?;
+    let is_prompt = bare.end - bare.start <= NOTICE_MS;
     Some(finding.harm == Harm::StopCanceledByFlatten && !record.is_futures && is_prompt)
 }
 
