@@ -191,6 +191,7 @@ scripts! { Script, "tests/desk_log",
     ledger_is_renumbered
     ledgers
     lifted_stop_gets_lost
+    lifted_stop_is_abandoned
     long_only
     market_price
     mass_cancel
@@ -249,17 +250,21 @@ scripts! { Script, "tests/desk_log",
     sale_by_hand
     spot_has_no_expiry
     stand_in_covers_added_coins
+    stand_in_follows_canceled_exit
     stand_in_follows_first_stop
     stand_in_follows_late_obstacle
     stand_in_follows_recent_fill
     stand_in_follows_refused_stop
     stand_in_gives_way_to_replacement
     stand_in_hides_no_failed_exit
+    stand_in_is_adopted
+    stand_in_is_adopted_on_futures
     stand_in_leaves_remainder
     stand_in_leaves_with_position
     stand_in_never_buys_on_spot
     stand_in_obeys_operator
     stand_in_outlasts_filled_target
+    stand_in_outlasts_flatten
     stand_in_outlasts_other_stop
     stand_in_respects_partial_cover
     stand_in_spares_unactivated_stop

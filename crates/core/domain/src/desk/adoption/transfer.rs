@@ -36,6 +36,7 @@ pub(crate) fn adopt_orders(
     let relying = protection::covers_of_moved_stops(desk.view());
     for id in orders {
         give_order(desk, id, adoption.strategy.clone(), Some(desk.clock.now));
+        kill_switch::note_adopted_stop(desk, id);
     }
 
     for (key, cover_before) in relying {

@@ -1,16 +1,18 @@
 //! Keeps the record of each [`LiftedStop`] for as long as the cluster is responsible for that stop.
 //!
 //! `is_closing` marks the orders that the cluster has made itself, so a stop with it is a reinstated one, or
-//! a stand-in.
+//! a stand-in. After a restore the log cannot tell such a stop from one of the bot, so an adopted stop from
+//! the lost part of the log has a record too.
 
 use super::flatten;
-use crate::Serial;
+use crate::desk::protection::{self, Event};
 use crate::desk::{DeskMut, DeskView, bots};
 use crate::limits::REINSTATEMENTS_MAX;
 use crate::orders::table::Row;
 use crate::orders::{Order, OrderId, OrderType, Reason, Side, Status, TermAndTime};
 use crate::trading::flatten::LiftedStop;
 use crate::trading::{Market, PositionKey};
+use crate::{Serial, level};
 
 /// Returns the lifted and the reinstated stops of a position.
 pub fn lifted_stops_of<'a>(desk: DeskView<'a>, key: &PositionKey) -> Vec<(&'a Row, &'a LiftedStop)> {
@@ -73,8 +75,40 @@ pub(crate) fn note_lifted(desk: &mut DeskMut<'_>, stop: OrderId, position: Posit
     desk.trading.switches.lifted_stops.insert(stop, lifted);
 }
 
+/// Makes the cluster responsible for a stop that a strategy has just adopted, if it can be a stand-in.
+pub(crate) fn note_adopted_stop(desk: &mut DeskMut<'_>, id: OrderId) {
+    let view = desk.view();
+    let stop = view.orders.get(id).filter(|stop| {
+        may_be_of_cluster(view, stop) && stop.list().is_none() && view.orders.is_resting(stop)
+    });
+    let position = stop.and_then(|stop| protection::position_behind(view, stop));
+
+    if let Some(position) = position.filter(|position| view.protects(position)) {
+        let record = LiftedStop { position, cancel: None, attempts: 0 };
+        desk.trading.switches.lifted_stops.entry(id).or_insert(record);
+    }
+}
+
+/// Returns whether the cluster has placed a stop by itself, or may have done so in a lost part of the log.
+pub(crate) fn may_be_of_cluster(desk: DeskView<'_>, stop: &Order) -> bool {
+    let was_restored = stop.is_adopted() && stop.restored_id().is_some();
+    stop.is_closing || (was_restored && desk.clock.level >= level::STAND_IN_STOPS)
+}
+
 pub(crate) fn forget_lifted_stop(desk: &mut DeskMut<'_>, stop: OrderId) {
     desk.trading.switches.lifted_stops.remove(&stop);
+}
+
+/// Drops the record of a stop that will not be placed again. If it has ended, its position has lost it.
+pub(super) fn abandon_lifted_stop(desk: &mut DeskMut<'_>, stop: OrderId) {
+    let has_ended = desk.orders.get(stop).is_some_and(|stop| stop.end_at_venue().is_some());
+
+    if let Some(lifted) = desk.trading.switches.lifted_stops.remove(&stop)
+        && has_ended
+        && desk.clock.level >= level::LIFTED_STOPS_GET_LOST
+    {
+        protection::on(desk, Event::LiftAbandoned(&lifted.position));
+    }
 }
 
 /// Drops the records in a position's symbol for which the cluster is no longer responsible. Once the
@@ -87,7 +121,10 @@ pub(crate) fn follow_lifted_stops(desk: &mut DeskMut<'_>, changed: &PositionKey)
     for (id, lifted) in in_symbol {
         let Some(stop) = desk.orders.get(id).filter(|stop| is_still_lifted(desk.view(), stop, &lifted))
         else {
-            forget_lifted_stop(desk, id);
+            match lifted.attempts {
+                REINSTATEMENTS_MAX.. => abandon_lifted_stop(desk, id),
+                _ => forget_lifted_stop(desk, id),
+            }
             continue;
         };
 
@@ -132,5 +169,5 @@ fn is_still_lifted(desk: DeskView<'_>, stop: &Order, lifted: &LiftedStop) -> boo
 /// Returns whether a flatten has placed a stop, a restore has lost the id under which its bot knew it, or
 /// that bot has ended before it saved the stop.
 fn is_unknown_to_bot(desk: DeskView<'_>, stop: &Order) -> bool {
-    stop.is_closing || stop.is_restored() || bots::is_unclaimed(desk, stop.id)
+    may_be_of_cluster(desk, stop) || stop.is_restored() || bots::is_unclaimed(desk, stop.id)
 }

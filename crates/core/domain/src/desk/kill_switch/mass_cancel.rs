@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{flatten, kept_stops, residuals, scope};
+use super::{flatten, kept_stops, lifted_stops, residuals, scope};
 use crate::desk::DeskMut;
 use crate::desk::protection::{self, Event};
 use crate::orders::{Order, OrderId};
@@ -40,17 +40,17 @@ fn list_orders_to_cancel(desk: &mut DeskMut<'_>, subject: Subject, keep_stops: b
     let flatten = flatten.then(|| flatten::new_flatten(desk.view(), &subject));
 
     // A stop that is to be canceled must not be placed again by an earlier flatten. Futures stops stay.
-    let orders = &*desk.orders;
     if !keep_stops {
-        let Trading { configuration, switches, .. } = &mut **desk.trading;
-        let is_in_scope = |stop: OrderId| {
-            orders.get(stop).is_some_and(|stop| {
-                stop.market == Market::Spot && scope::covers(configuration, &subject, stop)
-            })
-        };
-        switches.lifted_stops.retain(|stop, _| !is_in_scope(*stop));
+        let lifted = desk.trading.switches.lifted_stops.keys().filter_map(|stop| desk.orders.get(*stop));
+        let in_scope = lifted.filter(|stop| {
+            stop.market == Market::Spot && scope::covers(&desk.trading.configuration, &subject, stop)
+        });
+        for stop in Vec::from_iter(in_scope.map(|stop| stop.id)) {
+            lifted_stops::abandon_lifted_stop(desk, stop);
+        }
     }
 
+    let orders = &*desk.orders;
     let is_canceled = |stop: &OrderId| {
         orders.get(*stop).is_some_and(|stop| kept_stops::is_canceled_though_protective(stop, keep_stops))
     };

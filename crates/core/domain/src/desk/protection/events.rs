@@ -64,6 +64,8 @@ pub(crate) enum Event<'a> {
     },
     /// Another strategy has adopted a restored stop that this position relied on.
     RestoredStopTaken(&'a PositionKey),
+    /// The cluster will not put back a stop that it has lifted for a sale.
+    LiftAbandoned(&'a PositionKey),
     /// An operator accepts that a position has lost its stop.
     LossAcknowledged(&'a PositionKey),
     /// The leader makes an attempt to place the stop that a position is owed.
@@ -129,6 +131,7 @@ pub(crate) fn on(desk: &mut DeskMut<'_>, event: Event<'_>) {
                 watches::note_closed_order(desk, order);
                 failed_exits::note_outcome(desk, before, order);
                 owed_stops::note_unsent_order(desk, order);
+                owed_stops::note_canceled_exit(desk, order);
             }
         }
         Event::TriggerFailed(order) => incidents::note_failed_stop(desk, order),
@@ -142,6 +145,7 @@ pub(crate) fn on(desk: &mut DeskMut<'_>, event: Event<'_>) {
         }
 
         Event::RestoredStopTaken(position) => watches::note_stop_not_moved(desk, position),
+        Event::LiftAbandoned(position) => watches::note_abandoned_lift(desk, position),
         Event::LossAcknowledged(position) => {
             watches::note_acknowledgement(desk, position);
             owed_stops::review(desk, position);

@@ -10,7 +10,7 @@ use crate::desk::{DeskMut, DeskView};
 use crate::limits::{STAND_IN_WAIT_MS, UNCOVERED_MS_MAX};
 use crate::orders::order::Sender;
 use crate::orders::table::Row;
-use crate::orders::{Intent, Order, OrderId, Reason, Side, StopKind};
+use crate::orders::{Intent, Order, OrderId, Reason, Side, Status, StopKind};
 use crate::trading::protection::{OwedStop, StopEnd, StopTerms};
 use crate::trading::{CheckContext, Market, Overlap, PositionKey, Total};
 use crate::{LogTime, level};
@@ -75,6 +75,18 @@ pub(super) fn note_fills(desk: &mut DeskMut<'_>, before: &Order, order: &Order) 
 
     if is_filled_entry && last_terms(desk.view(), &key).is_some() {
         expect_next_stop(desk, &key);
+        owe_if_obstructed(desk, &key);
+    }
+}
+
+/// Follows an order that has closed. An exit that is canceled frees coins, which need a stop again.
+pub(super) fn note_canceled_exit(desk: &mut DeskMut<'_>, order: &Order) {
+    let key = order.position_key();
+    let is_canceled_exit = order.end_at_venue() == Some(Status::Canceled)
+        && !order.is_stop()
+        && order.side().is_some_and(|side| desk.view().is_closed_by(&key, side));
+
+    if is_canceled_exit && can_be_owed(desk.view(), &key) {
         owe_if_obstructed(desk, &key);
     }
 }
@@ -150,8 +162,12 @@ fn can_be_owed(desk: DeskView<'_>, key: &PositionKey) -> bool {
 
     let switches = &desk.trading.switches;
     let market = desk.trading.configuration.market_of(&key.account);
-    let is_strict =
-        |subject| switches.kills.contains_key(&subject) && !switches.admits_stops(&subject, market);
+    let is_strict = |subject| {
+        // A flatten admits no stop either, but it can fail or be taken back.
+        let is_flatten = switches.mass_cancels.get(&subject).is_some_and(|it| it.flatten.is_some());
+        switches.kills.contains_key(&subject)
+            && (switches.is_recovering || !(is_flatten || switches.admits_stops(&subject, market)))
+    };
     !is_given_up && !desk.risk().subjects_of(key, None).any(is_strict)
 }
 

@@ -150,6 +150,18 @@ pub(super) fn note_forced_cancel(desk: &mut DeskMut<'_>, order: OrderId) {
     });
 }
 
+/// Records that a lifted stop does not come back. Until now its cancel has counted like one of the bot, which
+/// is no loss.
+pub(super) fn note_abandoned_lift(desk: &mut DeskMut<'_>, key: &PositionKey) {
+    change_watch(desk, key, |watch| {
+        if let Some(stop) = &mut watch.ended_stop
+            && stop.end == StopEnd::ByBot
+        {
+            stop.end = StopEnd::ByCluster;
+        }
+    });
+}
+
 /// Records that an operator accepts the loss of a stop.
 pub(super) fn note_acknowledgement(desk: &mut DeskMut<'_>, key: &PositionKey) {
     // A stop whose cancel is deferred can still be there. The operator accepts its loss, but does not ask

@@ -114,7 +114,7 @@ fn reinstate(
 /// Takes back the cancel of a lifted stop that is still open. A reinstated one keeps its record, so that
 /// it gives way later.
 fn leave_in_place(desk: &mut DeskMut<'_>, stop: &Order) {
-    if stop.is_closing {
+    if kill_switch::may_be_of_cluster(desk.view(), stop) {
         desk.trading.switches.lifted_stops.entry(stop.id).and_modify(|lifted| lifted.cancel = None);
     } else {
         kill_switch::forget_lifted_stop(desk, stop.id);
@@ -225,7 +225,10 @@ pub(super) fn stops_in_the_way(desk: DeskView<'_>, intent: &Intent, replaced: Op
         .into_iter()
         .map(|(stop, _)| stop.clone())
         .collect();
-    stops.retain(|stop| stop.is_closing && stop.end_at_venue().is_none() && desk.is_gateway_order(stop));
+    stops.retain(|stop| {
+        let is_open = stop.end_at_venue().is_none();
+        kill_switch::may_be_of_cluster(desk, stop) && is_open && desk.is_gateway_order(stop)
+    });
     stops.extend(restored_stops_of(desk, &PositionKey::of(intent)));
     stops.extend(unclaimed_stops_of(desk, &PositionKey::of(intent)));
     stops.retain(|stop| replaced.is_none_or(|old| old.id != stop.id));

@@ -183,6 +183,11 @@ fn is_surplus(desk: DeskView<'_>, key: &PositionKey, stop: &Order) -> bool {
         return false;
     };
 
+    // An adopted stop can be the bot's own, so it stays for as long as it has a position.
+    if !stop.is_closing {
+        return protection::position_behind(desk, stop).is_none();
+    }
+
     let needed = PositionStops::of(desk, key).cover_by(Counted::ConfirmedExcept(stop.id)).uncovered;
     let greatest = needed.plus(excess_max(desk.trading.held(key)));
     let is_too_large =
