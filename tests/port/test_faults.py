@@ -71,6 +71,10 @@ class LostList(Faults):
         self.desk.fault("drop_request", {"path": "/api/v3/orderList/oco"})
         placed = self.port.ok("POST order/oco", OCO)
         self.assertEqual([leg["status"] for leg in placed["orderReports"]], ["NEW", "NEW"])
+        # The proof comes much later, so a cancel must not hold the bot up for 8 s either.
+        with ThreadPoolExecutor() as pool:
+            leg = {"symbol": OCO["symbol"], "orderId": placed["orders"][0]["orderId"]}
+            self.assert_refused(pool.submit(self.port.send, "DELETE order", leg).result(timeout=6), -1007, status=408)
         self.assertEqual(self.stream.executions(6), ["EXEC_STARTED", "NEW NEW", "NEW NEW", "EXPIRED EXPIRED", "EXPIRED EXPIRED", "ALL_DONE"])
         self.assertEqual([order["status"] for order in self.desk.orders().values()], ["NEVER_PLACED"] * 2)
 

@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::cluster::Deadline;
 use crate::group::Group;
-use crate::limits::KEPT_STOP_PAUSE;
+use crate::limits::{KEPT_STOP_PAUSE, UNKNOWN_ORDER_WAIT};
 use crate::order::Stage;
 use crate::refusal::{CANCEL_REJECTED, Refusal};
 use crate::{Port, Preset};
@@ -107,7 +107,15 @@ impl Port {
         deadline: Deadline,
     ) -> Result<Group, Refusal> {
         let id = ids[0];
-        let group = self.wait_for(id, deadline.limit, |group| cancel_result(group, ids).is_some()).await;
+
+        // An order that was never placed closes only with the proof of that, long after the deadline.
+        let is_in_doubt = self.view.get(id).is_some_and(|order| order.has_unknown_outcome);
+        let limit = if is_in_doubt {
+            deadline.limit.min(Instant::now() + UNKNOWN_ORDER_WAIT)
+        } else {
+            deadline.limit
+        };
+        let group = self.wait_for(id, limit, |group| cancel_result(group, ids).is_some()).await;
 
         let result = group.and_then(|group| cancel_result(&group, ids));
         result.unwrap_or_else(|| Err(Refusal::cancel_unconfirmed(id)))

@@ -159,7 +159,7 @@ impl Order {
 
         let is_closing = has_flag(&order, "closing");
         let awaits_fills = awaits_fills(&order);
-        let has_unknown_outcome = order.status() == OrderStatus::SubmitUnknown && order.reason.is_some();
+        let has_unknown_outcome = stage == Stage::Sent && order.reason.is_some();
         let forced = order.forced();
         let key =
             if origin == Origin::Submitted { order.key } else { external_key(&order, origin, known_id) };
