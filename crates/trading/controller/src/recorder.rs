@@ -42,7 +42,7 @@ impl Controller {
     }
 
     /// Records events, after the answers to the orders that they concern. An answer shows at once all that
-    /// its order did on arrival. Events begin with `NEW`, so by them a bot would take a filled order for open.
+    /// its order did on arrival. Events begin with `NEW`, and a bot would take a filled order for open.
     pub(crate) async fn record_events(&self, reports: Vec<Report>) {
         let orders = Vec::from_iter(reports.iter().filter_map(|report| {
             books::find_reported(self.0.replica.local().desk(), report).map(|order| order.id)

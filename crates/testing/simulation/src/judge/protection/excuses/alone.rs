@@ -33,8 +33,8 @@ pub(super) fn awaits_proof(record: &Record, finding: &Finding<'_>) -> Option<boo
     Some(is_delay && is_unknown && record.has_outage_in(since(RECOVERY_MS)))
 }
 
-/// Excuses a short position on Spot that `status` names. A stand-in would buy, and so take the account's coins
-/// further from zero.
+/// Excuses a short position on Spot that `status` names. A stand-in would buy, and so take the account's
+/// coins further from zero.
 pub(super) fn short_on_spot(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let is_short = !record.is_futures && record.position(&finding.subject, finding.at_ms).is_sign_negative();
     let status = record.statuses_in(finding.at_ms..record.end_ms).next()?;
