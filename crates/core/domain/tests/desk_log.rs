@@ -255,9 +255,11 @@ scripts! { Script, "tests/desk_log",
     stand_in_follows_late_obstacle
     stand_in_follows_recent_fill
     stand_in_follows_refused_stop
+    stand_in_follows_trailing_stop
     stand_in_gives_way_to_replacement
     stand_in_hides_no_failed_exit
     stand_in_is_adopted
+    stand_in_is_adopted_before_position
     stand_in_is_adopted_on_futures
     stand_in_leaves_remainder
     stand_in_leaves_with_position

@@ -36,7 +36,9 @@ pub(crate) fn adopt_orders(
     let relying = protection::covers_of_moved_stops(desk.view());
     for id in orders {
         give_order(desk, id, adoption.strategy.clone(), Some(desk.clock.now));
-        kill_switch::note_adopted_stop(desk, id);
+
+        let position = desk.orders.get(id).expect("the order was just stored").position_key();
+        kill_switch::note_adopted_stops(desk, &position);
     }
 
     for (key, cover_before) in relying {

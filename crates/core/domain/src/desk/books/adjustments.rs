@@ -1,7 +1,7 @@
 //! Applies an operator's word about a position: an adjustment of its quantity, or that it may lack its stop.
 
 use crate::desk::protection::{self, Event};
-use crate::desk::{DeskMut, DeskView, order_store};
+use crate::desk::{DeskMut, DeskView, kill_switch, order_store};
 use crate::limits::ADJUSTMENT_KEYS_MAX;
 use crate::trading::command::{Adjustment, TradingAnswer};
 use crate::trading::journal::books::KeyedAdjustment;
@@ -73,6 +73,10 @@ fn move_quantity(
     let price = desk.trading.market_price(account, symbol, desk.clock.wall_ms().unwrap_or_default());
     desk.trading.adjust(adjustment, price, desk.clock.level);
     super::assignment::follow_adjustment(desk, adjustment);
+
+    if let Some(target) = &target {
+        kill_switch::note_adopted_stops(desk, target);
+    }
     for position in source.iter().chain(&target) {
         order_store::follow_position(desk, position);
     }

@@ -11,7 +11,7 @@
 use planted::Bug;
 
 use crate::desk::journal::{self, Cause, Recount};
-use crate::desk::{DeskMut, order_store};
+use crate::desk::{DeskMut, kill_switch, order_store};
 use crate::trading::command::{Adjustment, TradingAnswer};
 use crate::trading::day_loss::{count_in_its_day, limits_of_strategy};
 use crate::trading::journal::command::{Assignment, Selection};
@@ -57,6 +57,7 @@ pub(super) fn assign(
         move_closed_trades(desk, (&source, &target), instrument, at_ms);
     }
 
+    kill_switch::note_adopted_stops(desk, &target);
     for position in [&source, &target] {
         order_store::follow_position(desk, position);
     }

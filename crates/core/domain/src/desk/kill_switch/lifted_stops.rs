@@ -75,15 +75,17 @@ pub(crate) fn note_lifted(desk: &mut DeskMut<'_>, stop: OrderId, position: Posit
     desk.trading.switches.lifted_stops.insert(stop, lifted);
 }
 
-/// Makes the cluster responsible for a stop that a strategy has just adopted, if it can be a stand-in.
-pub(crate) fn note_adopted_stop(desk: &mut DeskMut<'_>, id: OrderId) {
+/// Makes the cluster responsible for the adopted stops of a position that can be stand-ins. The strategy can
+/// get the stop before the position, or after it.
+pub(crate) fn note_adopted_stops(desk: &mut DeskMut<'_>, key: &PositionKey) {
     let view = desk.view();
-    let stop = view.orders.get(id).filter(|stop| {
-        may_be_of_cluster(view, stop) && stop.list().is_none() && view.orders.is_resting(stop)
-    });
-    let position = stop.and_then(|stop| protection::position_behind(view, stop));
+    let resting = view.orders.resting(&key.account, &key.symbol);
+    let adopted = resting.filter(|stop| is_adopted_from_lost_log(view, stop) && stop.list().is_none());
 
-    if let Some(position) = position.filter(|position| view.protects(position)) {
+    let with_position = |stop: &Row| Some((stop.id, protection::position_behind(view, stop)?));
+    let protected = adopted.filter_map(with_position).filter(|(_, position)| view.protects(position));
+
+    for (id, position) in Vec::from_iter(protected) {
         let record = LiftedStop { position, cancel: None, attempts: 0 };
         desk.trading.switches.lifted_stops.entry(id).or_insert(record);
     }
@@ -91,8 +93,11 @@ pub(crate) fn note_adopted_stop(desk: &mut DeskMut<'_>, id: OrderId) {
 
 /// Returns whether the cluster has placed a stop by itself, or may have done so in a lost part of the log.
 pub(crate) fn may_be_of_cluster(desk: DeskView<'_>, stop: &Order) -> bool {
-    let was_restored = stop.is_adopted() && stop.restored_id().is_some();
-    stop.is_closing || (was_restored && desk.clock.level >= level::STAND_IN_STOPS)
+    stop.is_closing || is_adopted_from_lost_log(desk, stop)
+}
+
+fn is_adopted_from_lost_log(desk: DeskView<'_>, stop: &Order) -> bool {
+    desk.clock.level >= level::STAND_IN_STOPS && stop.is_adopted() && stop.restored_id().is_some()
 }
 
 pub(crate) fn forget_lifted_stop(desk: &mut DeskMut<'_>, stop: OrderId) {

@@ -49,7 +49,9 @@ pub(super) fn note_refused_order(
     let is_valid = !reasons.iter().any(Reason::is_about_lease) && intent.faults().is_empty();
     let asked = (is_valid && intent.order_type.is_stop_loss()).then(|| StopTerms::of(intent));
 
-    let moves_stop = asked.is_some() && matches!(overlap, Overlap::Both | Overlap::Greater { .. });
+    // A trailing take-profit has no terms for a stand-in, but it can replace a stop that has them.
+    let is_stop = asked.is_some() || (is_valid && intent.options.trailing_delta_bps.is_some());
+    let moves_stop = is_stop && matches!(overlap, Overlap::Both | Overlap::Greater { .. });
     let meets_obstacle = asked.as_ref().is_some_and(|terms| is_obstructed(desk, &key, terms));
     if moves_stop || meets_obstacle || canceled_by_bot(desk.view(), &key).is_some() {
         owe(desk, &key, asked);
