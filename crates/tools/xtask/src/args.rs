@@ -1,5 +1,6 @@
 //! Command line of `cargo xtask`.
 
+use std::num::NonZeroUsize;
 use std::path::PathBuf;
 
 use clap::{Args, Parser, Subcommand, value_parser};
@@ -119,11 +120,14 @@ pub(crate) enum Task {
         kills: u64,
     },
     /// Run Freqtrade, NautilusTrader, Hummingbot's connector and Binance libraries through the exchange port
-    /// under faults; needs Python 3.12 and namespaces (more than 3 hours)
+    /// under faults; needs Python 3.12 and namespaces (3 hours on two cores)
     Bots {
-        /// Run only the tests whose name has this text, such as trailing_stop, moving_in or methods
+        /// Run only the tests whose name has this text, such as trailing_stop or methods; can be repeated
         #[arg(long, value_name = "TEXT")]
-        only: Option<String>,
+        only: Vec<String>,
+        /// Run this many tests at a time [default: one for each processor]
+        #[arg(long, value_name = "N")]
+        jobs: Option<NonZeroUsize>,
         /// Test this program instead of a new build
         program: Option<PathBuf>,
     },

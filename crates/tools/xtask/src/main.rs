@@ -98,8 +98,9 @@ fn dispatch(task: Task) -> Result<bool> {
         Task::Power { cuts, seed } => on_request::power(&Profile::Release.program()?, cuts, seed),
         Task::Orders { count } => on_request::orders(count),
         Task::Gateway { kills } => on_request::gateway(kills),
-        Task::Bots { program, only } => {
-            bots::test(&program.map_or_else(|| Profile::Ci.program(), Ok)?, only.as_deref())
+        Task::Bots { program, only, jobs } => {
+            let program = program.map_or_else(|| Profile::Ci.program(), Ok)?;
+            bots::test(&program, &only, jobs.unwrap_or_else(run::processors))
         }
         Task::Memory => on_request::memory(),
         Task::Mistakes { count, seed } => on_request::mistakes(count, seed),

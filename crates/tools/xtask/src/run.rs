@@ -1,6 +1,7 @@
 //! Runs other programs, and knows the directories of the repository.
 
 use std::ffi::OsStr;
+use std::num::NonZeroUsize;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::OnceLock;
@@ -107,6 +108,19 @@ pub(crate) fn on_every_processor<T: Sync, R: Send + Sync>(
     items: &[T],
     work: impl Fn(&T) -> Result<R> + Sync,
 ) -> Result<Vec<R>> {
+    in_parallel(processors(), items, work)
+}
+
+pub(crate) fn processors() -> NonZeroUsize {
+    std::thread::available_parallelism().unwrap_or(NonZeroUsize::MIN)
+}
+
+/// Does the same as [`on_every_processor`], with this number of threads.
+pub(crate) fn in_parallel<T: Sync, R: Send + Sync>(
+    threads: NonZeroUsize,
+    items: &[T],
+    work: impl Fn(&T) -> Result<R> + Sync,
+) -> Result<Vec<R>> {
     let next = AtomicUsize::new(0);
     let results: Vec<OnceLock<Result<R>>> = items.iter().map(|_| OnceLock::new()).collect();
 
@@ -116,7 +130,7 @@ pub(crate) fn on_every_processor<T: Sync, R: Send + Sync>(
         items.get(index).zip(results.get(index))
     };
     std::thread::scope(|scope| {
-        for _ in 0..std::thread::available_parallelism().map_or(1, usize::from) {
+        for _ in 0..threads.get() {
             scope.spawn(|| {
                 while let Some((item, result)) = take() {
                     result.get_or_init(|| work(item));
