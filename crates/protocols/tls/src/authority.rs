@@ -8,15 +8,19 @@ use std::time::{Duration, SystemTime};
 
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer,
-    KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, SanType,
+    KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, SanType, SerialNumber,
 };
 use x509_parser::pem::parse_x509_pem;
 
 use crate::Owner;
+use crate::keyring::provider;
 use crate::owner::node_name;
 
 /// Difference between the clocks of two machines at which a new certificate is already valid on both.
 const CLOCK_DIFFERENCE: Duration = Duration::from_secs(3600);
+
+/// Length of a serial number. RFC 5280 allows 20 bytes, of which its sign can take one.
+const SERIAL_NUMBER_BYTES: usize = 16;
 
 /// A certificate and its private key, in PEM.
 pub struct Pair {
@@ -45,6 +49,8 @@ pub enum Error {
     Host(String),
     #[error("the certificate cannot be made")]
     Signing(#[source] rcgen::Error),
+    #[error("the system provides no random numbers")]
+    Random,
 }
 
 /// Creates a CA.
@@ -55,7 +61,7 @@ pub fn create(name: &str, now: SystemTime, valid_for: Duration) -> Result<Pair, 
 
 /// Returns the certificate of a CA with this key.
 pub fn self_sign(key: &str, name: &str, now: SystemTime, valid_for: Duration) -> Result<String, Error> {
-    let mut params = params(name, now, valid_for);
+    let mut params = params(name, now, valid_for)?;
     // A path length of 0: it signs nodes and users, and no intermediate certificates.
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
@@ -78,7 +84,7 @@ pub fn certify(authority: &Pair, key: &str, request: &Request<'_>) -> Result<Str
         Owner::User(name) => name.clone(),
     };
 
-    let mut params = params(&name, request.now, request.valid_for);
+    let mut params = params(&name, request.now, request.valid_for)?;
     params.use_authority_key_identifier_extension = true;
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
@@ -115,14 +121,23 @@ fn issuer(authority: &Pair) -> Result<Issuer<'static, KeyPair>, Error> {
     Issuer::from_ca_cert_pem(&authority.certificate, key).map_err(Error::Authority)
 }
 
-/// Returns the common name and the period of validity that every new certificate has.
-fn params(name: &str, now: SystemTime, valid_for: Duration) -> CertificateParams {
+/// Returns the serial number, the common name and the period of validity that every new certificate has.
+fn params(name: &str, now: SystemTime, valid_for: Duration) -> Result<CertificateParams, Error> {
     let mut params = CertificateParams::default();
+    params.serial_number = Some(new_serial_number()?);
     params.distinguished_name = DistinguishedName::new();
     params.distinguished_name.push(DnType::CommonName, name);
     params.not_before = (now - CLOCK_DIFFERENCE).into();
     params.not_after = (now + valid_for).into();
-    params
+    Ok(params)
+}
+
+/// Draws a serial number. `rcgen` would derive it from the key, which a renewal keeps, and Firefox refuses a
+/// second certificate with the issuer and the serial number of one that it has seen.
+fn new_serial_number() -> Result<SerialNumber, Error> {
+    let mut bytes = [0; SERIAL_NUMBER_BYTES];
+    provider().secure_random.fill(&mut bytes).map_err(|_| Error::Random)?;
+    Ok(SerialNumber::from_slice(&bytes))
 }
 
 /// Returns the subject alternative name for an IP address or a host name. Wildcards are refused.
@@ -135,4 +150,32 @@ fn host_name(host: &str) -> Result<SanType, Error> {
         !host.is_empty() && host.chars().all(|c| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_'));
     let name = is_name.then(|| host.try_into().ok()).flatten();
     name.map(SanType::DnsName).ok_or_else(|| Error::Host(host.to_owned()))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::*;
+
+    fn serial_number(certificate: &str) -> Vec<u8> {
+        let (_, pem) = parse_x509_pem(certificate.as_bytes()).unwrap();
+        pem.parse_x509().unwrap().raw_serial().to_vec()
+    }
+
+    #[test]
+    fn same_key_gets_new_serial_numbers() {
+        let (now, valid_for) = (SystemTime::UNIX_EPOCH + CLOCK_DIFFERENCE, Duration::from_secs(60));
+        let authority = create("test", now, valid_for).unwrap();
+        let key = new_key().unwrap();
+
+        let of_owner = |owner| certify(&authority, &key, &Request { owner, hosts: &[], now, valid_for });
+        let owners = [Owner::Node(1), Owner::Node(1), Owner::User("ann".into()), Owner::User("ann".into())];
+        let mut certificates = Vec::from_iter(owners.iter().map(|owner| of_owner(owner).unwrap()));
+        certificates.push(self_sign(&authority.key, "test", now, valid_for).unwrap());
+        certificates.push(authority.certificate.clone());
+
+        let numbers = BTreeSet::from_iter(certificates.iter().map(|certificate| serial_number(certificate)));
+        assert_eq!(numbers.len(), certificates.len());
+    }
 }
