@@ -203,6 +203,9 @@ async fn export(client: &Client, name: String) -> Result<()> {
     for _ in 0..EXPORT_ATTEMPTS_MAX {
         let all = client.read_all_state(request.clone()).await?;
         if is_one_revision(&all) {
+            if all.values.is_empty() {
+                eprintln!("warning: lease {name} has no state, so the export is empty");
+            }
             return Ok(
                 Format::Jsonl.many(&Vec::from_iter(all.values.into_iter().map(StateValue::from)), table)?
             );
@@ -244,6 +247,12 @@ fn read_export(file: &Path) -> Result<Vec<v1::StateEntry>> {
 
         api::check_state_entry(&entry).map_err(invalid)?;
         entries.push(entry);
+    }
+
+    // The export of a mistyped name is empty, and so is the file of one that has failed.
+    if entries.is_empty() {
+        let why = "has no values; nothing was changed. To delete all state, use `tenure lease state delete`";
+        return Err(Failure::usage(format!("{} {why}", file.display())).into());
     }
 
     // A state file is stored as blocks and a head that names them. In the order of the keys, the head is
@@ -370,6 +379,17 @@ mod tests {
     use domain::limits::STATE_VALUE_BYTES_MIN;
 
     use super::*;
+
+    #[test]
+    fn export_without_values_is_refused() {
+        for text in ["", "\n \r\n", "\u{feff}"] {
+            let file = tempfile::NamedTempFile::new().unwrap();
+            std::fs::write(&file, text).unwrap();
+
+            let refusal = read_export(file.path()).unwrap_err().to_string();
+            assert!(refusal.contains("has no values"), "{text:?}: {refusal}");
+        }
+    }
 
     /// At the first page, under the serial 10, the lease had two small values.
     #[test]
