@@ -4,6 +4,7 @@
 use access::{Caller, ReadScope};
 use consensus::Replica;
 use domain::Permission;
+use domain::access::Subject;
 use futures_util::StreamExt;
 use futures_util::stream::BoxStream;
 use tonic::{Request, Response, Status};
@@ -23,7 +24,6 @@ guarded! {
         reload_certificates(ReloadCertificatesRequest) -> ReloadCertificatesResponse = |_, _| Ok(());
         test_notifications(TestNotificationsRequest) -> TestNotificationsResponse = |_, _| Ok(());
         list_silences(ListSilencesRequest) -> ListSilencesResponse = |_, _| Ok(());
-        set_silence(SetSilenceRequest, signs reason) -> SetSilenceResponse = |_, _| Ok(());
         accept_absence(AcceptAbsenceRequest, signs reason) -> AcceptAbsenceResponse = |_, _| Ok(());
         add_member(AddMemberRequest, signs reason) -> AddMemberResponse = |_, _| Ok(());
         promote_member(PromoteMemberRequest, signs reason) -> PromoteMemberResponse = |_, _| Ok(());
@@ -35,6 +35,7 @@ guarded! {
         finish_upgrade(FinishUpgradeRequest, signs reason) -> FinishUpgradeResponse = |_, _| Ok(());
 
         record_job(RecordJobRequest, signs reason) -> RecordJobResponse = |guard, request| guard.job(request.job.as_ref());
+        set_silence(SetSilenceRequest, signs reason) -> SetSilenceResponse = |guard, request| guard.silence(request);
     }
 
     type WatchStream = BoxStream<'static, Result<v1::ClusterServiceWatchResponse, Status>>;
@@ -103,6 +104,22 @@ impl<S> Guarded<S> {
             return Ok(());
         }
         self.gate.admit(&Caller::current(), Permission::Operate).map_err(|refused| status_of(&refused))
+    }
+
+    /// Checks the right to a silence. That of a code mutes it for every account, so the caller must have them
+    /// all. Any operator may drain a node, and so may silence one, or end a silence.
+    fn silence(&self, request: &v1::SetSilenceRequest) -> Result<(), Status> {
+        if request.undo || request.node.is_some() {
+            return Ok(());
+        }
+
+        let own = self.gate.read_scope(&Caller::current());
+        let configuration = self.replica.local().trading().configuration.clone();
+        if configuration.accounts().all(|account| own.has_account(&account.id)) {
+            return Ok(());
+        }
+        // This refusal names no foreign account.
+        self.check(Subject::AllAccounts)
     }
 }
 

@@ -112,3 +112,30 @@ async fn backup_role_records_no_failover_drill() {
         assert_eq!(recorded.map(drop).map_err(|refused| reason_of(&refused)), expected, "{user}: {kind:?}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn silence_of_code_needs_all_accounts() {
+    let fixture = Fixture::new().await;
+    add(&fixture, "root", UserRole::Admin).await.unwrap();
+    add(&fixture, "intern", UserRole::Operator).await.unwrap();
+
+    let gate = Gate::from(Access { enforced: true, ..users(&fixture) });
+    let cluster = Cluster::new(fixture.replica.clone(), Arc::new(|| WALL_MS), Arc::new(LocalFacts::default));
+    let cluster = Guarded::new(cluster, gate, fixture.replica.clone());
+
+    let reason = Some(v1::Reason { text: "noise".into(), ..Default::default() });
+    let silence = v1::SetSilenceRequest { duration_ms: 1000, reason, ..Default::default() };
+    let of_code = |code: &str| v1::SetSilenceRequest { code: Some(code.into()), ..silence.clone() };
+    let denied = Err(Some(Reason::AccessDenied));
+
+    for (user, request, expected) in [
+        ("intern", of_code("kill_switch_engaged"), denied),
+        ("intern", of_code("no_quorum"), denied),
+        ("intern", v1::SetSilenceRequest { node: Some("1".into()), ..silence.clone() }, Ok(())),
+        ("root", of_code("kill_switch_engaged"), Ok(())),
+        ("intern", v1::SetSilenceRequest { undo: true, ..of_code("kill_switch_engaged") }, Ok(())),
+    ] {
+        let answer = logged_in(user).scope(cluster.set_silence(Request::new(request.clone()))).await;
+        assert_eq!(answer.map(drop).map_err(|refused| reason_of(&refused)), expected, "{user}: {request:?}");
+    }
+}
