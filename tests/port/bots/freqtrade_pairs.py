@@ -6,7 +6,7 @@ Its decisions follow only the clock and the market, so that two copies of it mak
 import logging
 from datetime import datetime
 
-from freqtrade.persistence import Trade
+from freqtrade.persistence import Order, Trade
 from freqtrade.strategy import IStrategy
 from pandas import DataFrame
 
@@ -57,6 +57,11 @@ class Pairs(IStrategy):
     def custom_entry_price(self, pair: str, trade: Trade | None, proposed_rate: float, side: str, **_: object) -> float:
         distance = RESTING if trade and self.number(pair) % 2 == 0 else CROSSING
         return proposed_rate * (1 + distance if side == "short" else 1 - distance)
+
+    def check_entry_timeout(self, trade: Trade, order: Order, **_: object) -> bool:
+        """Cancels an addition that the stop has trailed past. If the stop is hit first, Freqtrade forgets the addition, and its fill."""
+        is_behind_stop = order.price > trade.stop_loss if trade.is_short else order.price < trade.stop_loss
+        return trade.nr_of_successful_entries > 0 and is_behind_stop
 
     def custom_exit_price(self, trade: Trade, proposed_rate: float, **_: object) -> float:
         return proposed_rate * (1 + EXIT_CROSSING if trade.is_short else 1 - EXIT_CROSSING)
