@@ -3,9 +3,11 @@
 //! HTTP routes name the method whose permission they need, and each Redis command has a permission in its own
 //! table. The match has no `_`, so a new method does not compile without a row here.
 
+use client_memory::Priority;
 use domain::Permission::{
     self, Administer, BackUp, Connect, HoldLease, Open, Operate, Read, RecordJob, Trade,
 };
+use domain::Role;
 use wire::Method;
 
 /// Permission for health checks and metrics that the config file closes: a login, as for the status of the
@@ -20,6 +22,16 @@ pub const STATIC_FILE: Permission = Open;
 pub fn least_role(method: Method) -> Option<&'static str> {
     let permission = permission(method);
     (permission != Open).then(|| permission.least_role().name())
+}
+
+/// Returns whether a large request or reply of a method can be refused while clients hold too much of the
+/// node's memory. `role` is that of the caller. A vital call renews a lease, trades, or is an operator's.
+pub fn priority(method: Method, role: Option<Role>) -> Priority {
+    let is_operator = matches!(role, Some(Role::Operator | Role::Admin));
+    let only_reads = matches!(permission(method), Open | Connect | Read);
+    let moves_state = matches!(method, Method::LeaseReadState | Method::LeaseWriteState);
+
+    if (only_reads || moves_state) && !is_operator { Priority::Ordinary } else { Priority::Vital }
 }
 
 /// Returns the permission that a method needs. Its subject, such as a lease, is checked in addition

@@ -1,4 +1,4 @@
-//! A client's connection, with its limit of streaming calls.
+//! A client's connection, with its limit of streaming calls and its share of the memory for clients.
 //!
 //! HTTP/2 limits the calls on a connection, and a client queues the next one without an error. Streaming
 //! calls such as `Watch` stay open for hours: without a limit of their own, a renewal queued behind them
@@ -10,8 +10,9 @@
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 
+use client_memory::{Budget, Share};
 use consensus::Incoming;
 use consensus::environment::{Accepted, Remote};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
@@ -19,7 +20,9 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
 use tonic::transport::server::Connected;
 
-use crate::limits::{STREAMING_CALLS_PER_CONNECTION_MAX, STREAMS_PER_CONNECTION_MAX};
+use crate::limits::{
+    SHORT_TURN_BYTES, STREAMING_CALLS_PER_CONNECTION_MAX, STREAMS_PER_CONNECTION_MAX, TURN_BYTES,
+};
 use crate::refusal::Reason;
 
 const _: () = assert!(STREAMING_CALLS_PER_CONNECTION_MAX < STREAMS_PER_CONNECTION_MAX as usize);
@@ -27,27 +30,58 @@ const _: () = assert!(STREAMING_CALLS_PER_CONNECTION_MAX < STREAMS_PER_CONNECTIO
 pub(crate) struct Connection {
     socket: Incoming,
     room: StreamingRoom,
+    /// Bytes that were read since other tasks have last run.
+    turn_bytes: usize,
 }
 
 impl Connection {
-    pub(crate) fn new(accepted: Accepted) -> Self {
+    pub(crate) fn new(accepted: Accepted, budget: &Budget) -> Self {
         let calls = Arc::new(Semaphore::new(STREAMING_CALLS_PER_CONNECTION_MAX));
-        let room = StreamingRoom { calls, remote: accepted.remote.clone() };
-        Self { socket: Incoming(accepted), room }
+        let memory = budget.open(accepted.remote.address);
+        let room = StreamingRoom { calls, memory, remote: accepted.remote.clone() };
+        Self { socket: Incoming(accepted), room, turn_bytes: 0 }
+    }
+
+    /// Returns the socket, or an error that ends the connection if it holds too much memory.
+    fn socket(&mut self, cx: &Context<'_>) -> io::Result<Pin<&mut Incoming>> {
+        match self.room.memory.poll_evicted(cx) {
+            Poll::Ready(()) => Err(io::ErrorKind::OutOfMemory.into()),
+            Poll::Pending => Ok(Pin::new(&mut self.socket)),
+        }
+    }
+
+    /// Reads at most `bytes_max`, and returns their number.
+    fn poll_read_up_to(
+        &mut self,
+        cx: &mut Context<'_>,
+        buf: &mut ReadBuf<'_>,
+        bytes_max: usize,
+    ) -> Poll<io::Result<usize>> {
+        let mut part = ReadBuf::new(buf.initialize_unfilled_to(bytes_max.min(buf.remaining())));
+        ready!(self.socket(cx)?.poll_read(cx, &mut part))?;
+
+        let bytes = part.filled().len();
+        buf.advance(bytes);
+        Poll::Ready(Ok(bytes))
     }
 }
 
-/// Number of streaming calls that a connection can still open, and its other end. Every request of the
-/// connection carries it as an extension.
+/// Number of streaming calls that a connection can still open, its memory, and its other end. Every request
+/// of the connection carries it as an extension.
 #[derive(Clone)]
 pub(crate) struct StreamingRoom {
     calls: Arc<Semaphore>,
+    memory: Share,
     remote: Remote,
 }
 
 impl StreamingRoom {
     pub(crate) fn remote(&self) -> &Remote {
         &self.remote
+    }
+
+    pub(crate) fn memory(&self) -> &Share {
+        &self.memory
     }
 
     /// Reserves a streaming call until the permit is dropped. Fails if the limit is reached.
@@ -75,21 +109,39 @@ impl AsyncRead for Connection {
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.socket).poll_read(cx, buf)
+        let is_short = self.room.memory.budget().is_short();
+        let turn_bytes_max = if is_short { SHORT_TURN_BYTES } else { TURN_BYTES };
+
+        // A return of `Pending` ends the turn, for whichever cause.
+        let turn_bytes = std::mem::take(&mut self.turn_bytes);
+        if turn_bytes >= turn_bytes_max {
+            cx.waker().wake_by_ref();
+            return Poll::Pending;
+        }
+
+        let bytes = if is_short {
+            ready!(self.poll_read_up_to(cx, buf, turn_bytes_max))?
+        } else {
+            let before = buf.filled().len();
+            ready!(self.socket(cx)?.poll_read(cx, buf))?;
+            buf.filled().len() - before
+        };
+        self.turn_bytes = turn_bytes + bytes;
+        Poll::Ready(Ok(()))
     }
 }
 
 impl AsyncWrite for Connection {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.socket).poll_write(cx, bytes)
+        self.socket(cx)?.poll_write(cx, bytes)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.socket).poll_flush(cx)
+        self.socket(cx)?.poll_flush(cx)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.socket).poll_shutdown(cx)
+        self.socket(cx)?.poll_shutdown(cx)
     }
 
     fn poll_write_vectored(
@@ -97,7 +149,7 @@ impl AsyncWrite for Connection {
         cx: &mut Context<'_>,
         bufs: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        Pin::new(&mut self.socket).poll_write_vectored(cx, bufs)
+        self.socket(cx)?.poll_write_vectored(cx, bufs)
     }
 
     fn is_write_vectored(&self) -> bool {

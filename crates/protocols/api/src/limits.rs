@@ -78,9 +78,25 @@ pub const STREAMS_PER_CONNECTION_MAX: u32 = 2048;
 /// reserved for short ones. Further streaming calls are refused.
 pub const STREAMING_CALLS_PER_CONNECTION_MAX: usize = 1024;
 
-/// Maximum number of messages that a watcher has not received yet. It needs few, because each shows the
-/// newest state.
-pub const WATCH_BUFFER: usize = 16;
+/// Memory that an open call counts for in the budget for clients: its task, and its two buffers in tonic.
+pub const CALL_BYTES: usize = 20 * 1024;
+
+/// Memory that a queued piece of a reply counts for, besides its bytes.
+pub const FRAME_BYTES: usize = 256;
+
+/// Bytes that a connection reads before other tasks run. HTTP/2 buffers them until the tasks of their calls
+/// have run, and only those count them in the budget for clients.
+pub const TURN_BYTES: usize = 32 * 1024;
+
+/// The same while that budget is short. So few bytes begin only some dozen calls.
+pub const SHORT_TURN_BYTES: usize = 2 * 1024;
+
+/// Maximum number of messages that wait for the watcher of a lease or of the cluster. One is enough, because
+/// each shows the newest state.
+pub const WATCH_BUFFER: usize = 1;
+
+/// Maximum number of orders that wait for a watcher, so that a burst leaves in few frames.
+pub const ORDER_WATCH_BUFFER: usize = 16;
 
 /// Time without an applied entry after which a watch of a lease makes a quorum round. A node that is cut off
 /// or removed learns of no change.

@@ -8,6 +8,7 @@ use std::io;
 use std::sync::Arc;
 
 use access::Gate;
+use client_memory::Budget;
 use consensus::environment::Accepted;
 use consensus::{Replica, StatusSource};
 use futures_util::future::BoxFuture;
@@ -42,6 +43,16 @@ use crate::services::Services;
 /// Pseudo-service of the standard health protocol. It is serving while this node believes that it leads.
 pub const LEADER_SERVICE: &str = "leader";
 
+/// The parts of a node that each request passes.
+#[derive(Default)]
+pub struct Guards {
+    /// Checks the permissions.
+    pub gate: Gate,
+    pub client_memory: Budget,
+    /// Counts the requests.
+    pub requests: Arc<Requests>,
+}
+
 /// Sets the options of a service. The generated servers share no trait for them.
 ///
 /// The size limit also holds after decompression. Replies are never compressed: that would cost time on the
@@ -61,45 +72,43 @@ pub async fn serve(
     incoming: impl Stream<Item = io::Result<Accepted>> + Send,
     stop: impl Future<Output = ()> + Send,
 ) -> Result<(), tonic::transport::Error> {
-    serve_guarded(Gate::default(), Arc::default(), replica, wall_ms, local, incoming, stop).await
+    serve_guarded(Guards::default(), replica, wall_ms, local, incoming, stop).await
 }
 
-/// Does the same as [`serve`], but `gate` checks the permissions of each request. Counts them in `requests`.
+/// Does the same as [`serve`], behind the guards of a node.
 pub async fn serve_guarded(
-    gate: Gate,
-    requests: Arc<Requests>,
+    guards: Guards,
     replica: Replica,
     wall_ms: WallClock,
     local: Arc<dyn LocalNode>,
     incoming: impl Stream<Item = io::Result<Accepted>> + Send,
     stop: impl Future<Output = ()> + Send,
 ) -> Result<(), tonic::transport::Error> {
-    serve_boxed(gate, requests, replica, wall_ms, local, Box::pin(incoming), Box::pin(stop)).await
+    serve_boxed(guards, replica, wall_ms, local, Box::pin(incoming), Box::pin(stop)).await
 }
 
 /// Boxes the arguments, so that the services are compiled once, in this crate, and not in every program that
 /// serves them.
 fn serve_boxed<'a>(
-    gate: Gate,
-    requests: Arc<Requests>,
+    guards: Guards,
     replica: Replica,
     wall_ms: WallClock,
     local: Arc<dyn LocalNode>,
     incoming: BoxStream<'a, io::Result<Accepted>>,
     stop: BoxFuture<'a, ()>,
 ) -> BoxFuture<'a, Result<(), tonic::transport::Error>> {
-    Box::pin(serve_all(gate, requests, replica, wall_ms, local, incoming, stop))
+    Box::pin(serve_all(guards, replica, wall_ms, local, incoming, stop))
 }
 
 async fn serve_all(
-    gate: Gate,
-    requests: Arc<Requests>,
+    guards: Guards,
     replica: Replica,
     wall_ms: WallClock,
     local: Arc<dyn LocalNode>,
     incoming: BoxStream<'_, io::Result<Accepted>>,
     stop: BoxFuture<'_, ()>,
 ) -> Result<(), tonic::transport::Error> {
+    let Guards { gate, client_memory, requests } = guards;
     let reporter = HealthReporter::new();
     let health_updates = tokio::spawn(update_health(replica.clone(), reporter.clone()));
 
@@ -136,6 +145,8 @@ async fn serve_all(
         tonic_reflection::pb::v1alpha::FILE_DESCRIPTOR_SET,
     ]);
 
+    let connections = incoming.map(|socket| Ok::<_, io::Error>(Connection::new(socket?, &client_memory)));
+
     // The first layer is the outermost, so the metrics also count the refusals of the other two.
     let served = Server::builder()
         .max_concurrent_streams(Some(STREAMS_PER_CONNECTION_MAX))
@@ -156,7 +167,7 @@ async fn serve_all(
         .add_service(with_options!(ClusterServiceServer::new(cluster)))
         .add_service(with_options!(BackupServiceServer::new(backups)))
         .add_service(with_options!(VenueServiceServer::new(venues)))
-        .serve_with_incoming_shutdown(incoming.map(|socket| socket.map(Connection::new)), stop)
+        .serve_with_incoming_shutdown(connections, stop)
         .await;
     health_updates.abort();
     served

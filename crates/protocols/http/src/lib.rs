@@ -37,6 +37,7 @@ mod leadership;
 mod lease;
 mod lease_state;
 pub mod limits;
+mod memory;
 mod metrics;
 mod openapi;
 mod order;

@@ -32,7 +32,7 @@ use crate::{
 };
 
 pub(crate) fn router(replica: Replica, services: Services, options: Options) -> Router {
-    let Options { metrics_text, metrics, gate, browser_hosts } = options;
+    let Options { metrics_text, metrics, gate, client_memory: _, browser_hosts } = options;
     table()
         .into_router(&gate, &metrics)
         .with_state(Shared { replica, services: Arc::new(services), metrics_text })

@@ -21,6 +21,7 @@ use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, MethodRouter, on};
 use base64::prelude::{BASE64_STANDARD, Engine};
+use client_memory::Priority;
 use consensus::environment::Remote;
 use observe::{Outcome, Span};
 use serde_json::{Value, json};
@@ -28,6 +29,7 @@ use tokio::time::timeout;
 use wire::Method;
 
 use crate::limits::{INSPECTION_DEADLINE, REQUEST_DEADLINE};
+use crate::memory;
 use crate::metrics::Metrics;
 use crate::openapi::{Document, Operation, Signature};
 use crate::refusal::Refusal;
@@ -234,9 +236,15 @@ async fn admit(admission: Admission, request: Request, next: Next) -> Response {
         return (challenge, refusal(&refused, row)).into_response();
     }
 
+    // An operator needs the metrics and the console most while the memory for clients is short.
+    let priority = match row {
+        Row::Method(method) => access::table::priority(method, gate.role(&caller)),
+        Row::Endpoint(_) | Row::Document | Row::Console => Priority::Vital,
+    };
+
     // A timeout drops the handler, but a command that it has proposed can still be committed.
     let (deadline, can_change_state) = deadline(verb, row);
-    match timeout(deadline, caller.scope(next.run(request))).await {
+    match timeout(deadline, caller.scope(memory::metered(request, next, priority))).await {
         Ok(response) => response,
         Err(_) if can_change_state => {
             Refusal::outcome_unknown("timeout: it is unknown whether the request was executed")

@@ -9,6 +9,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use access::Gate;
 use axum::{Extension, Router};
+use client_memory::Budget;
 use consensus::Replica;
 use consensus::environment::{Accepted, Socket};
 use futures_util::{Stream, StreamExt};
@@ -33,6 +34,7 @@ pub struct Options {
     /// Counters of this crate, which that text includes.
     pub metrics: Arc<Metrics>,
     pub gate: Gate,
+    pub client_memory: Budget,
     /// Host names under which browsers can use this node without TLS and without enforced rights.
     pub browser_hosts: Vec<String>,
 }
@@ -47,6 +49,7 @@ pub async fn serve(
     stop: impl Future<Output = ()> + Send,
 ) -> io::Result<()> {
     let metrics = options.metrics.clone();
+    let client_memory = options.client_memory.clone();
     let router = router(replica, services, options);
     let (stopping, stopped) = watch::channel(());
     let mut connections = JoinSet::new();
@@ -66,10 +69,19 @@ pub async fn serve(
             },
         };
 
-        // Each request gets the client's address and identity as an extension. The shared router is wrapped,
-        // because a layer on it would copy every route.
-        let router = Router::new().fallback_service(router.clone()).layer(Extension(remote));
-        connections.spawn(serve_connection(socket, router, stopped.clone()));
+        // Each request gets the client's address, identity and memory as extensions. The shared router is
+        // wrapped, because a layer on it would copy every route.
+        let memory = client_memory.open(remote.address);
+        let extensions = (Extension(remote), Extension(memory.clone()));
+        let router = Router::new().fallback_service(router.clone()).layer(extensions);
+
+        let served = serve_connection(socket, router, stopped.clone());
+        connections.spawn(async move {
+            tokio::select! {
+                () = served => {}
+                () = memory.evicted() => {}
+            }
+        });
         metrics.connections_open.store(connections.len() as u64, Relaxed);
     };
 
@@ -88,6 +100,8 @@ async fn serve_connection(socket: Box<dyn Socket>, router: Router, mut stopped: 
         .timer(TokioTimer::new())
         .header_read_timeout(HEAD_TIMEOUT)
         .max_buf_size(HEADER_BYTES_MAX)
+        // Otherwise hyper copies a response, and the copy would not count in the memory for clients.
+        .writev(true)
         .max_headers(HEADERS_MAX);
     let mut connection =
         pin!(builder.serve_connection(TokioIo::new(socket), TowerToHyperService::new(router)));

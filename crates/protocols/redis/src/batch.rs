@@ -7,14 +7,16 @@
 //! its own, mostly an error such as `LOADING`.
 
 use std::collections::VecDeque;
-use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use access::Verdict;
 use bytes::BytesMut;
+use client_memory::limits::SMALL_BYTES_MAX;
+use client_memory::{Held, Priority, Share};
 use domain::{Action, Answer};
 
+use crate::clients::Client;
 use crate::codec::encode::encode;
 use crate::group::{Group, StateReader};
 use crate::limits::{RUN_ANSWER_BYTES_MAX, RUN_BYTES_MAX, RUN_REQUESTS_MAX, UNREAD_BYTES_SOFT};
@@ -78,7 +80,9 @@ pub(crate) struct Executed {
     pub(crate) verdict: Option<Verdict>,
     /// Monotonic time at which the execution began.
     began: Duration,
-    client: SocketAddr,
+    client: Arc<Client>,
+    /// The memory of `output`, until the connection counts it.
+    pub(crate) held: Held,
 }
 
 impl RequestBatch {
@@ -125,8 +129,13 @@ impl RequestBatch {
         self.requests.is_empty()
     }
 
+    /// Returns the memory of the requests.
+    pub(crate) fn held_bytes(&self) -> usize {
+        self.bytes + self.requests.len() * size_of::<Planned>()
+    }
+
     /// Executes the requests in their order, and encodes their replies.
-    pub(crate) async fn execute<G: Group>(self, group: G, node: Arc<Node>, client: SocketAddr) -> Executed {
+    pub(crate) async fn execute<G: Group>(self, group: G, node: Arc<Node>, client: Arc<Client>) -> Executed {
         let mut executed = Executed {
             output: BytesMut::new(),
             rest: VecDeque::new(),
@@ -135,6 +144,7 @@ impl RequestBatch {
             protocol: Protocol::default(),
             verdict: None,
             began: (node.monotonic)(),
+            held: client.memory.hold(0),
             client,
         };
         match self.kind {
@@ -152,17 +162,39 @@ impl RequestBatch {
 impl Executed {
     /// Counts a reply in the metrics, and appends it to the output.
     fn add_reply(&mut self, node: &Node, context: &ReplyContext, reply: &Reply) {
-        node.count(self.client, context.command, reply);
+        node.count(self.client.address, context.command, reply);
         node.metrics.time(context.command, reply, self.began, (node.monotonic)());
 
         // As in Redis, `CLIENT REPLY` does not suppress the acknowledgements of subscriptions.
         if !context.silent || matches!(reply, Reply::Several(_)) {
-            encode(reply, context.protocol, &mut self.output);
+            self.append(reply, context.protocol);
         }
 
         self.end = context.end;
         self.protocol = context.protocol;
         self.last = context.last;
+    }
+
+    /// A reply shares its values with the state, and only its encoding copies them. So it is counted first.
+    fn append(&mut self, reply: &Reply, protocol: Protocol) {
+        let bytes = reply.bytes();
+        self.held.resize(self.output.len() + bytes);
+
+        if !self.client.memory.is_evicted() {
+            self.output.reserve(bytes);
+            encode(reply, protocol, &mut self.output);
+        }
+    }
+
+    /// Returns the reply to a read, or an error if it is large and the node has no memory for it.
+    fn if_there_is_room(&self, reply: Reply) -> Reply {
+        let bytes = reply.bytes();
+        if bytes > SMALL_BYTES_MAX
+            && let Err(full) = self.held.grow_to(self.output.len() + bytes, Priority::Ordinary)
+        {
+            return Error::from(full).into();
+        }
+        reply
     }
 }
 
@@ -287,13 +319,16 @@ async fn read<G: Group>(mut requests: VecDeque<Planned>, group: &G, node: &Node,
                 if reads % READS_PER_YIELD == 0 {
                     tokio::task::yield_now().await;
                 }
-                match &reading {
+                executed.if_there_is_room(match &reading {
                     Ok(reading) => reading.look(|view| on_view(Ok(view))),
                     Err(failure) => on_view(Err(*failure)),
-                }
+                })
             }
             Plan::Walk(walk) => match &reading {
-                Ok(reading) => execute_walk(walk, reading).await,
+                Ok(reading) => {
+                    let listing = execute_walk(walk, reading, &executed.client.memory).await;
+                    executed.if_there_is_room(listing)
+                }
                 Err(failure) => Error::from(*failure).into(),
             },
             _ => unreachable!("a batch of reads holds nothing else"),
@@ -376,7 +411,8 @@ async fn subscribe<G: Group>(requests: VecDeque<Planned>, group: &G, node: &Node
 
 /// Executes a walk: a listing such as `KEYS`, in steps between which other tasks run. Each step reads a state
 /// that is at least as new as the quorum round.
-async fn execute_walk(mut walk: Walk, reading: &impl StateReader) -> Reply {
+async fn execute_walk(mut walk: Walk, reading: &impl StateReader, memory: &Share) -> Reply {
+    let held = memory.hold(0);
     loop {
         let step = reading.look(|view| walk.ahead(view));
         // `Err` is no failure: it carries the reply of the finished walk.
@@ -384,6 +420,10 @@ async fn execute_walk(mut walk: Walk, reading: &impl StateReader) -> Reply {
             Ok(walk) => walk,
             Err(reply) => return reply,
         };
+
+        if let Err(full) = held.grow_to(walk.bytes(), Priority::Ordinary) {
+            return Error::from(full).into();
+        }
         tokio::task::yield_now().await;
     }
 }

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicI64, AtomicU8, AtomicU64, AtomicUsize, Ordering::R
 
 use access::Login;
 use access::gate::DEFAULT_USER;
+use client_memory::{Budget, Share};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
@@ -39,6 +40,7 @@ pub(crate) struct Client {
     pub(crate) killed: Notify,
     pub(crate) mailbox: Mailbox,
     pub(crate) blocked: Blocked,
+    pub(crate) memory: Share,
     /// Number of subscriptions of each family.
     subscriptions: [AtomicUsize; Family::ALL.len()],
 }
@@ -88,6 +90,7 @@ impl Client {
         let command = self.table.0.get(self.command.load(Relaxed)).map_or("NULL", |spec| spec.name);
         let database = self.database.load(Relaxed);
         let protocol = self.protocol.load(Relaxed);
+        let memory = self.memory.held_bytes();
         let Self { id, address, local, .. } = self;
         // Redis's flags: `P` for a subscriber, `N` for none.
         let flags = if self.is_subscriber() { 'P' } else { 'N' };
@@ -95,7 +98,7 @@ impl Client {
         format!(
             "id={id} addr={address} laddr={local} fd={id} name={name} age={age} idle={idle} flags={flags} \
              db={database} sub={sub} psub={psub} ssub={ssub} multi=-1 qbuf=0 qbuf-free=0 argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=0 omem=0 \
-             tot-mem=0 events=r cmd={command} user={user} redir=-1 resp={protocol} lib-name={library} \
+             tot-mem={memory} events=r cmd={command} user={user} redir=-1 resp={protocol} lib-name={library} \
              lib-ver={library_version}"
         )
     }
@@ -104,13 +107,14 @@ impl Client {
 #[derive(Debug)]
 pub(crate) struct Clients {
     table: Table,
+    budget: Budget,
     last_id: AtomicU64,
     open: Mutex<BTreeMap<u64, Arc<Client>>>,
 }
 
 impl Clients {
-    pub(crate) fn new(table: Table) -> Self {
-        Self { table, last_id: AtomicU64::default(), open: Mutex::default() }
+    pub(crate) fn new(table: Table, budget: Budget) -> Self {
+        Self { table, budget, last_id: AtomicU64::default(), open: Mutex::default() }
     }
 
     /// Registers a connection. Dropping the guard removes it.
@@ -131,6 +135,7 @@ impl Clients {
             killed: Notify::new(),
             mailbox: Mailbox::default(),
             blocked: Blocked::default(),
+            memory: self.budget.open(Some(address)),
             subscriptions: Default::default(),
         });
         self.open.lock().insert(id, client.clone());

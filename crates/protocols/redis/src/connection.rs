@@ -4,6 +4,9 @@
 //! writing. Backpressure: a client with more than [`UNREAD_BYTES_SOFT`] unread reply bytes is not read from,
 //! and above [`UNREAD_BYTES_MAX`] it is disconnected. The replies to a pipeline are sent together. A change
 //! of leader never closes a connection. An I/O error does, and is logged at the debug level.
+//!
+//! The connection counts its buffers in the node's memory for clients. A large request without room there is
+//! skipped, and answered with `OOM`.
 
 use std::collections::VecDeque;
 use std::future::poll_fn;
@@ -15,6 +18,8 @@ use std::task::{Poll, ready};
 
 use access::Login;
 use bytes::BytesMut;
+use client_memory::limits::SMALL_BYTES_MAX;
+use client_memory::{Full, Held, Priority};
 use consensus::environment::Requested;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -29,7 +34,8 @@ use crate::codec::decode::{Decoder, ProtocolError};
 use crate::error::Error;
 use crate::group::Group;
 use crate::limits::{
-    FLUSH_BYTES, INPUT_BYTES_MAX, LINGER_BYTES_MAX, READ_BYTES, UNREAD_BYTES_MAX, UNREAD_BYTES_SOFT,
+    FLUSH_BYTES, INPUT_BYTES_MAX, LINGER_BYTES_MAX, READ_BYTES, SUBSCRIBER_BYTES_MAX, UNREAD_BYTES_MAX,
+    UNREAD_BYTES_SOFT,
 };
 use crate::metrics::Count;
 use crate::node::Node;
@@ -63,6 +69,14 @@ pub(crate) struct Connection<G, S> {
     input_ended: bool,
     /// The last request has been decoded; later input is ignored.
     closing: bool,
+    /// The memory of all buffers, as [`Self::held_bytes`] has last counted it.
+    held: Held,
+    /// Memory of the requests in the current batch.
+    batch_bytes: usize,
+    /// Size of the allocation behind `output`. It stays until all of that is written.
+    output_bytes: usize,
+    /// Refusal of the request that the decoder is skipping.
+    refusal: Option<Full>,
 }
 
 impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
@@ -76,6 +90,7 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
         let (reader, writer) = tokio::io::split(stream);
         Self {
             session: Session::new(client.clone(), &node),
+            held: client.memory.hold(0),
             group,
             node,
             client,
@@ -92,6 +107,9 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
             pipeline_end: 0,
             input_ended: false,
             closing: false,
+            batch_bytes: 0,
+            output_bytes: 0,
+            refusal: None,
         }
     }
 
@@ -111,6 +129,7 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
                 batch = self.start_batch();
             }
 
+            self.count_memory()?;
             if self.output.len() > UNREAD_BYTES_MAX {
                 self.node.metrics.connections_stalled.add(1);
                 return Err(io::Error::other("the client does not read its replies"));
@@ -122,7 +141,7 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
 
             // Backpressure: a client that does not read its replies is not read from, and gets no messages.
             let has_room = self.output.len() < UNREAD_BYTES_SOFT;
-            let may_read = self.accepts_input() && has_room;
+            let may_read = self.accepts_input() && has_room && (batch.is_none() || self.may_read_ahead());
             // Replies in the middle of a pipeline are held back, unless they are many.
             let must_write = self.due_bytes > 0 || self.output.len() >= FLUSH_BYTES;
             // `draining` stays true, so without this condition its arm would be ready in every iteration.
@@ -144,7 +163,8 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
                 read = receive(&mut self.reader, &mut self.decoder), if may_read => self.received(read?),
                 _ = draining.wait_for(|draining| *draining), if may_stop => self.stop_reading(),
                 () = client.killed.notified(), if may_stop => self.stop_reading(),
-                // These two only wake the loop: `deliver_messages` handles the mailbox.
+                // These only wake the loop, which handles them at its beginning.
+                () = client.memory.evicted() => {}
                 () = client.mailbox.arrived(), if has_room => {}
                 () = client.mailbox.closed() => {}
             }
@@ -220,7 +240,8 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
         if batch.may_wait() {
             self.due_bytes = self.output.len();
         }
-        Some(batch.execute(self.group.clone(), self.node.clone(), self.client.address).boxed())
+        self.batch_bytes = batch.held_bytes();
+        Some(batch.execute(self.group.clone(), self.node.clone(), self.client.clone()).boxed())
     }
 
     /// Decodes and plans one request. Returns `None` if none is complete, or if the connection is closing.
@@ -237,11 +258,17 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
         };
 
         let mut planned = match next {
-            Ok(None) => return None,
+            Ok(None) => {
+                self.make_room_for_request();
+                return None;
+            }
             Ok(Some(request)) => {
                 // A listener at its limit closes only connections that have not sent a request.
                 self.requested.set();
-                self.session.plan(&self.node, request)
+                match self.refusal.take() {
+                    Some(full) => self.session.refuse(full.into()),
+                    None => self.session.plan(&self.node, request),
+                }
             }
             Err(ProtocolError { text, is_limit }) => {
                 self.node.metrics.protocol_errors.add(1);
@@ -261,7 +288,10 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
 
     /// Takes over the replies of an executed batch, and queues the requests that it has left.
     fn finish_batch(&mut self, executed: Executed) {
-        let Executed { output, rest, end, last, protocol, verdict, .. } = executed;
+        let Executed { output, rest, end, last, protocol, verdict, held, .. } = executed;
+        drop(held);
+        self.batch_bytes = 0;
+
         // After a login this is the result of the password check, with which its request is planned again.
         self.session.verdict = verdict;
         self.protocol = protocol;
@@ -310,6 +340,7 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
         if self.output.is_empty() {
             // An idle client uses no buffer.
             self.output = BytesMut::new();
+            self.output_bytes = 0;
         }
     }
 
@@ -328,6 +359,43 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
     fn end_input(&mut self) {
         self.input_ended = true;
         self.client.blocked.end(Ending::Gone);
+    }
+}
+
+// Memory.
+impl<G, S> Connection<G, S> {
+    /// Updates this connection's part of the memory for clients. Fails if it must close for holding too much.
+    fn count_memory(&mut self) -> io::Result<()> {
+        self.output_bytes = self.output_bytes.max(self.output.capacity());
+        self.held.resize(self.held_bytes());
+
+        if self.client.memory.is_evicted() { Err(io::ErrorKind::OutOfMemory.into()) } else { Ok(()) }
+    }
+
+    fn held_bytes(&self) -> usize {
+        let input = self.decoder.waiting() + self.decoder.request_bytes();
+        let backlog: usize = self.backlog.iter().map(|planned| size_of::<Planned>() + planned.bytes).sum();
+
+        // The mailbox of a subscriber fills only while its output is full.
+        let is_stalled = self.output.len() >= UNREAD_BYTES_SOFT && self.session.has_subscriptions();
+        let mailbox = if is_stalled { SUBSCRIBER_BYTES_MAX } else { 0 };
+
+        input + backlog + self.batch_bytes + self.session.held_bytes() + self.output_bytes + mailbox
+    }
+
+    /// Refuses the incomplete request if it is large, and the node has no memory for it.
+    fn make_room_for_request(&mut self) {
+        if self.decoder.request_bytes() > SMALL_BYTES_MAX
+            && let Err(full) = self.held.grow_to(self.held_bytes(), Priority::Ordinary)
+        {
+            self.decoder.drop_request();
+            self.refusal = Some(full);
+        }
+    }
+
+    /// Whether more of a pipeline may be read while a batch is executed.
+    fn may_read_ahead(&self) -> bool {
+        self.decoder.waiting() < READ_BYTES || !self.client.memory.budget().is_short()
     }
 }
 

@@ -336,6 +336,8 @@ pub enum Error {
     OutcomeUnknown,
     #[error("OOM command not executed: {0}")]
     Overloaded(&'static str),
+    #[error("OOM command not executed: {0}")]
+    ClientMemory(#[from] client_memory::Full),
     #[error("OOM command not executed: the limit of {KEYS_MAX} keys is reached")]
     Full,
     #[error(
@@ -467,6 +469,7 @@ impl Error {
             Self::OutcomeUnknown | Self::Unexpected(_) => Severity::Unknown,
             Self::NoLeader
             | Self::Overloaded(_)
+            | Self::ClientMemory(_)
             | Self::Full
             | Self::ScriptsFull
             | Self::DiskLow

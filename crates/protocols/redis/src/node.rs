@@ -79,10 +79,10 @@ impl Node {
         let Environment { wall_ms, spawn, spawn_blocking, clock, monotonic, sleep, process } = environment;
         Self {
             hub: Arc::new(Hub::new(notify, listen, metrics.clone(), options.gate.clone())),
+            clients: Arc::new(Clients::new(commands, options.client_memory.clone())),
             options,
             commands,
             metrics,
-            clients: Arc::new(Clients::new(commands)),
             scripts: Mutex::default(),
             compiler: Mutex::new(lua::Engine::new(clock.clone(), lua::Limits::default())),
             lanes: WorkerPools::new(spawn_blocking, clock),

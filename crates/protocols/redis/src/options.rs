@@ -4,6 +4,7 @@
 //! refused before.
 
 use access::Gate;
+use client_memory::Budget;
 
 use crate::limits;
 
@@ -24,6 +25,8 @@ pub struct Options {
     pub password: Option<String>,
     /// Users and their rights, of this node's cluster. A Sentinel has none.
     pub gate: Gate,
+    /// The node's memory for the clients of all its ports.
+    pub client_memory: Budget,
     /// Enables `FLUSHALL` and `FLUSHDB`. Keep it off in a deployment: one typing error would release every
     /// lease.
     pub allow_flush: bool,
@@ -52,6 +55,7 @@ impl Default for Options {
             purpose: Purpose::Keys,
             password: None,
             gate: Gate::default(),
+            client_memory: Budget::default(),
             allow_flush: false,
             notify_keyspace_events: String::new(),
             connections_max: limits::CONNECTIONS_MAX,

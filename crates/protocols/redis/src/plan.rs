@@ -153,6 +153,11 @@ pub(crate) trait Visitor: Send + Sync {
         usize::MAX
     }
 
+    /// Returns the memory of the names that it has collected.
+    fn bytes(&self) -> usize {
+        0
+    }
+
     fn reply(self: Box<Self>) -> Reply;
 
     /// Clones the visitor with its current state.
@@ -192,6 +197,10 @@ impl Walk {
             read_scope,
             visitor: Box::new(visitor),
         }
+    }
+
+    pub(crate) fn bytes(&self) -> usize {
+        self.visitor.bytes()
     }
 
     /// Reads the next step. Nothing else happens while the state is locked.

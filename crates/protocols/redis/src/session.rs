@@ -80,7 +80,7 @@ pub(crate) struct Planned {
     pub(crate) silent: bool,
     /// The connection closes after this reply.
     pub(crate) last: bool,
-    /// Length of all arguments, for the limit on a batch.
+    /// Length of all arguments and of an immediate reply, for the limit on a batch.
     pub(crate) bytes: usize,
     /// End of the request in the client's byte stream, set by the connection from the decoder.
     pub(crate) end: u64,
@@ -134,7 +134,7 @@ impl Session {
 
     /// Plans one request. Its changes to the session apply to the requests after it.
     pub(crate) fn plan(&mut self, node: &Node, request: Vec<Bytes>) -> Planned {
-        let bytes = request.iter().map(Bytes::len).sum();
+        let bytes: usize = request.iter().map(Bytes::len).sum();
         // The index of the command in the table, or `None` if it is unknown.
         let place = request.first().and_then(|name| node.commands.find(name));
 
@@ -185,12 +185,28 @@ impl Session {
             };
         }
 
+        // The metrics count a queued request when it is executed.
+        self.end_request(plan, place.filter(|_| !is_queued), bytes)
+    }
+
+    /// Plans the refusal of a request that was not read. Like any error, it makes an open transaction fail.
+    pub(crate) fn refuse(&mut self, error: Error) -> Planned {
+        self.break_queue();
+        self.end_request(Plan::Local(error.into()), None, 0)
+    }
+
+    fn end_request(&mut self, plan: Plan, command: Option<usize>, argument_bytes: usize) -> Planned {
         let silent = self.voice != ReplyMode::On;
         self.voice = self.voice.after_request();
 
-        // The metrics count a queued request when it is executed.
-        let command = place.filter(|_| !is_queued);
+        let reply_bytes = if let Plan::Local(reply) = &plan { reply.bytes() } else { 0 };
+        let bytes = argument_bytes + reply_bytes;
         Planned { plan, command, protocol: self.protocol, silent, last: self.closing, bytes, end: 0 }
+    }
+
+    /// Returns the memory of the open transaction and of the subscriptions.
+    pub(crate) fn held_bytes(&self) -> usize {
+        self.queue.as_ref().map_or(0, Queue::bytes) + self.watched.lock().bytes() + self.subscriptions.bytes()
     }
 
     /// Checks a request, then queues it if a transaction is open, or else calls its handler. `place` is the

@@ -49,6 +49,10 @@ pub(crate) struct Queue {
 }
 
 impl Queue {
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     /// Queues a request, and returns the reply `QUEUED`. Beyond a limit the whole transaction is refused.
     pub(crate) fn push(&mut self, place: usize, arguments: Arguments) -> Result<Plan, Error> {
         let arguments: Vec<Bytes> = arguments.into_iter().collect();
@@ -79,8 +83,11 @@ pub(crate) struct Watch {
 impl Watch {
     /// Watches keys from the serial `as_of` on. A key that is already watched keeps its earlier serial.
     pub(crate) fn add(&mut self, keys: &[Key], as_of: Serial) -> Result<(), Error> {
+        // One key beyond the limit is enough to fail. More would only take memory.
         for key in keys {
-            self.keys.entry(key.clone()).or_insert(as_of);
+            if self.keys.len() <= TRANSACTION_GUARDS_MAX {
+                self.keys.entry(key.clone()).or_insert(as_of);
+            }
         }
 
         if self.keys.len() > TRANSACTION_GUARDS_MAX {
@@ -88,6 +95,11 @@ impl Watch {
             return Err(Error::TooManyKeys(TRANSACTION_GUARDS_MAX));
         }
         Ok(())
+    }
+
+    /// Returns the most memory that the keys can take.
+    pub(crate) fn bytes(&self) -> usize {
+        self.keys.len() * domain::limits::KEY_BYTES_MAX
     }
 
     fn guards(self) -> Vec<Guard> {

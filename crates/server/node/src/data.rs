@@ -55,15 +55,11 @@ pub(crate) async fn recover(config: &Config, disk: Arc<dyn Disk>, dialer: Dialer
 
 /// Returns everything that the replica needs to start.
 fn prepare_start(config: &Config, disk: Arc<dyn Disk>, dialer: Dialer) -> Result<Start> {
-    // `node.memory` can only lower the limit that the system sets.
-    let configured_memory = config.node.memory.map_or(u64::MAX, |size| size.0);
-    let memory_limit = configured_memory.min(crate::memory_limit::find());
-
     let options = Options {
         timeouts: config.timeouts(),
         snapshot_entries: config.raft.snapshot_entries,
         snapshot_bytes: config.raft.snapshot_bytes.0,
-        memory_limit_bytes: usize::try_from(memory_limit).unwrap_or(usize::MAX),
+        memory_limit_bytes: crate::memory_limit::of_node(config),
         version: env!("CARGO_PKG_VERSION").into(),
         newest_level: domain::FeatureLevel::NEWEST,
         pid: std::process::id(),

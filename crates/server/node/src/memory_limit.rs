@@ -8,6 +8,8 @@ use std::{env, io};
 
 use rustix::process::{Resource, getrlimit};
 
+use crate::config::Config;
+
 const CONTROL_GROUPS: &str = "/sys/fs/cgroup";
 
 /// Resource limits count addresses, also unused ones: the stacks of threads, and the rest of the allocator's
@@ -27,8 +29,13 @@ pub(crate) fn spare_addresses() -> io::Result<()> {
     Err(Command::new(env::current_exe()?).args(env::args_os().skip(1)).env(ARENAS_MAX, "1").exec())
 }
 
-/// Returns the limit in bytes.
-pub(crate) fn find() -> u64 {
+/// Returns the limit in bytes. `node.memory` can only lower the one that the system sets.
+pub(crate) fn of_node(config: &Config) -> usize {
+    let configured = config.node.memory.map_or(u64::MAX, |size| size.0);
+    usize::try_from(configured.min(of_system())).unwrap_or(usize::MAX)
+}
+
+fn of_system() -> u64 {
     let read = |path: &Path| std::fs::read_to_string(path).unwrap_or_default();
 
     let of_machine = total_in(&read("/proc/meminfo".as_ref()));

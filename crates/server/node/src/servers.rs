@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use access::Gate;
 use anyhow::Result;
+use client_memory::Budget;
 use consensus::Replica;
 use consensus::environment::BoxFuture;
 use controller::{Controller, Keys};
@@ -34,7 +35,7 @@ use crate::metrics::{Metrics, OrderSteps, Problems, QuorumWatch, RespMetrics, pr
 use crate::notifications::Notifications;
 use crate::otlp::Exporters;
 use crate::security::Security;
-use crate::{host, token_uses};
+use crate::{host, memory_limit, token_uses};
 
 /// Time for clients to close their connections after a drain, before they are closed here. All requests that
 /// were read have been answered by then.
@@ -123,7 +124,9 @@ impl Servers {
         let environment = host::environment(Handle::current(), Dialer::plain());
         let gate = Gate::new(&replica, &environment, config.access.without_login.clone());
         token_uses::keep(gate.clone(), RealDisk::shared(&config.node.data))?;
-        let [for_redis, for_sentinel] = redis_options(config, passwords, limits, gate.clone());
+        let client_memory = Budget::of_node(memory_limit::of_node(config));
+        let [for_redis, for_sentinel] =
+            redis_options(config, passwords, limits, gate.clone(), &client_memory);
         let runtime = &listeners.redis_runtime;
         let redis_clients = incoming(Listener::Redis, listeners.redis);
         let (redis, redis_served) = serve_redis(for_redis, redis_clients, &replica, runtime);
@@ -151,8 +154,7 @@ impl Servers {
         // gRPC over TCP passes the access gate.
         let grpc = Arc::new(Requests::default());
         let api = tokio::spawn(api::serve_guarded(
-            gate.clone(),
-            grpc.clone(),
+            api::Guards { gate: gate.clone(), client_memory: client_memory.clone(), requests: grpc.clone() },
             replica.clone(),
             wall_ms.clone(),
             local.clone(),
@@ -181,6 +183,7 @@ impl Servers {
             gate: gate.clone(),
             data: config.node.data.clone(),
             admissions,
+            client_memory: client_memory.clone(),
             doors: RespMetrics { redis: redis.metrics(), sentinel: sentinel.metrics() },
             grpc,
             http: Arc::default(),
@@ -198,6 +201,7 @@ impl Servers {
                 metrics: metrics.http.clone(),
                 metrics_text: Arc::new(move || metrics.text()),
                 gate,
+                client_memory,
                 browser_hosts: config.browser_hosts(),
             },
             http_clients,
@@ -295,12 +299,14 @@ fn redis_options(
     passwords: Passwords,
     limits: ConnectionLimits,
     gate: Gate,
+    client_memory: &Budget,
 ) -> [redis::Options; 2] {
     // Redis reports a run id of 40 hexadecimal digits, new at each start.
     let run_id = format!("{:040x}", rand::random::<u128>());
     let keys = redis::Options {
         password: passwords.redis,
         gate,
+        client_memory: client_memory.clone(),
         allow_flush: config.redis.allow_flush,
         connections_max: limits.of(Listener::Redis),
         notify_keyspace_events: config.redis.notify_keyspace_events.clone(),
@@ -311,6 +317,7 @@ fn redis_options(
     let sentinel = redis::Options {
         purpose: redis::Purpose::Sentinel { master: config.sentinel.master.clone() },
         password: passwords.sentinel,
+        client_memory: client_memory.clone(),
         connections_max: limits.of(Listener::Sentinel),
         port: port(config, Listener::Sentinel),
         run_id,

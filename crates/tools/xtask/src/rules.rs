@@ -25,7 +25,7 @@ const FOLDERS: [&str; 11] = [
 ];
 
 /// Each crate with the workspace crates that it may use. Crates of the same level never use each other.
-const OURS: [(&str, &[&str]); 44] = [
+const OURS: [(&str, &[&str]); 45] = [
     // Below all others; it leaves nothing in the product.
     ("planted", &[]),
     ("domain", &["planted"]),
@@ -38,7 +38,7 @@ const OURS: [(&str, &[&str]); 44] = [
     ("store", &["observe", "planted"]),
     ("consensus", &["domain", "observe", "wire", "store", "planted"]),
     ("backup", &["domain", "wire", "store"]),
-    ("access", &["domain", "text", "wire", "consensus"]),
+    ("access", &["domain", "text", "wire", "consensus", "client-memory"]),
     ("diagnosis", &["domain", "text", "wire", "consensus"]),
     ("tenure-json", &["text", "wire", "consensus", "diagnosis"]),
     ("venue", &["domain", "observe", "planted"]),
@@ -52,14 +52,28 @@ const OURS: [(&str, &[&str]); 44] = [
     ("luau-sys", &[]),
     ("lua", &["luau-sys"]),
     ("tls", &["text"]),
+    ("client-memory", &[]),
     // Simulates another party's system: it knows no other crate.
     ("venue-sim", &[]),
-    ("redis", &["domain", "text", "observe", "consensus", "access", "lua"]),
-    ("api", &["domain", "observe", "wire", "consensus", "access", "diagnosis", "planted", "text"]),
+    ("redis", &["domain", "text", "observe", "consensus", "access", "client-memory", "lua"]),
+    (
+        "api",
+        &[
+            "domain",
+            "observe",
+            "wire",
+            "consensus",
+            "access",
+            "client-memory",
+            "diagnosis",
+            "planted",
+            "text",
+        ],
+    ),
     // Only tests and the checker of the books use these two.
     ("testing", &["domain", "store", "consensus"]),
     ("venue-testing", &["venue", "venue-sim"]),
-    ("tenure-http", &["domain", "observe", "wire", "consensus", "access", "tenure-json"]),
+    ("tenure-http", &["domain", "observe", "wire", "consensus", "access", "client-memory", "tenure-json"]),
     (
         "tenure-node",
         &[
@@ -72,6 +86,7 @@ const OURS: [(&str, &[&str]); 44] = [
             "venue",
             "controller",
             "access",
+            "client-memory",
             "redis",
             "api",
             "tenure-http",

@@ -3,12 +3,13 @@
 //!
 //! It wraps the services. The login is that of the access token in the metadata `authorization`, or else of
 //! the TLS certificate. Reflection needs none, and the health service only if the node's config file requires
-//! it.
+//! it. The caller also decides whether the call may use the reserve of the node's [memory].
 
 use std::convert::Infallible;
 use std::task::{Context, Poll};
 
 use access::{Caller, Endpoint, Gate, Refused};
+use client_memory::Priority;
 use domain::{Denial, Role};
 use futures_util::future::BoxFuture;
 use tonic::Status;
@@ -19,6 +20,7 @@ use wire::reason::Cause;
 use wire::{Method, Reason};
 
 use crate::connection::StreamingRoom;
+use crate::memory;
 
 /// Returns the refusal of a request without the necessary rights.
 pub(super) fn status_of(refused: &Refused) -> Status {
@@ -80,9 +82,12 @@ where
             return Box::pin(async move { Ok(refused.into_http()) });
         }
 
+        let role = self.gate.role(&caller);
+        let priority = method.map_or(Priority::Ordinary, |method| access::table::priority(method, role));
+
         // Within the scope the services find the caller as `Caller::current`.
         let caller = Caller { admitted: method.map(access::permission), ..caller };
-        Box::pin(caller.scope(self.services.call(request)))
+        Box::pin(caller.scope(memory::metered(&mut self.services, request, priority)))
     }
 }
 

@@ -20,7 +20,9 @@ use wire::v1;
 
 use super::Orders;
 use crate::call::read_state;
-use crate::limits::{ORDER_WATCH_ROUND_INTERVAL, WATCH_BUFFER, WATCH_FILLS_UNPACED, WATCH_PAUSE_PER_FILL};
+use crate::limits::{
+    ORDER_WATCH_BUFFER, ORDER_WATCH_ROUND_INTERVAL, WATCH_FILLS_UNPACED, WATCH_PAUSE_PER_FILL,
+};
 use crate::order::page::{Selection, changes};
 use crate::progress::Progress;
 use crate::refusal::{Reason, from_archive, from_read};
@@ -63,7 +65,7 @@ impl Orders {
             serial => Serial(serial),
         };
 
-        let (tx, rx) = mpsc::channel(WATCH_BUFFER);
+        let (tx, rx) = mpsc::channel(ORDER_WATCH_BUFFER);
         let progress = Progress::new(request.progress);
         let round_due_at = Instant::now() + ORDER_WATCH_ROUND_INTERVAL;
         let mut watcher = Watcher { orders: self.clone(), selection, after, progress, round_due_at, tx };

@@ -101,6 +101,7 @@ pub(crate) async fn start_guarded(id: u64, network: &Network, disk: &FaultyDisk,
         }),
         metrics: metrics.clone(),
         gate: gate.clone(),
+        client_memory: client_memory::Budget::default(),
         browser_hosts: vec!["node".into()],
     };
     let address = format!("http{id}");

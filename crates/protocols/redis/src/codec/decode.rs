@@ -51,6 +51,8 @@ struct Partial {
     arguments: Vec<Bytes>,
     /// Sum of the lengths that were announced so far.
     bytes: usize,
+    /// The request is refused, so its arguments are skipped.
+    is_dropped: bool,
 }
 
 /// Violation of the protocol. The client gets its text and is disconnected.
@@ -98,6 +100,21 @@ impl Decoder {
         self.partial.as_ref()?.arguments.first().map(|name| &name[..])
     }
 
+    /// Returns the memory that the incomplete request needs for the arguments that it has announced.
+    pub(crate) fn request_bytes(&self) -> usize {
+        let partial = self.partial.as_ref().filter(|partial| !partial.is_dropped);
+        partial.map_or(0, |partial| partial.bytes + partial.arguments.len() * size_of::<Bytes>())
+    }
+
+    /// Frees the incomplete request, and skips its rest. At its end [`Self::next`] returns it without
+    /// arguments.
+    pub(crate) fn drop_request(&mut self) {
+        if let Some(partial) = &mut self.partial {
+            partial.arguments = Vec::new();
+            partial.is_dropped = true;
+        }
+    }
+
     /// Adds bytes that were read.
     pub(crate) fn take(&mut self, bytes: &[u8]) {
         self.buffer.extend_from_slice(bytes);
@@ -133,7 +150,8 @@ impl Decoder {
             let text = if allowance.authenticated { "invalid" } else { "unauthenticated" };
             return Err(beyond_limit(&format!("{text} multibulk length")));
         }
-        self.partial = Some(Partial { missing, bulk: None, arguments: Vec::new(), bytes: 0 });
+        self.partial =
+            Some(Partial { missing, bulk: None, arguments: Vec::new(), bytes: 0, is_dropped: false });
         Ok(())
     }
 
@@ -147,7 +165,7 @@ impl Decoder {
             }
 
             // The header comes first, so a request that is too long is refused before its bytes arrive.
-            let Some(length) = partial.bulk else {
+            let Some(mut length) = partial.bulk else {
                 let Some(line) = self.line("too big bulk count string")? else { return Ok(None) };
                 let length = bulk_length(&line, allowance)?;
                 if let Some(partial) = &mut self.partial {
@@ -156,12 +174,21 @@ impl Decoder {
                 continue;
             };
 
+            if partial.is_dropped {
+                let skipped = length.min(self.buffer.len());
+                self.buffer.advance(skipped);
+                length -= skipped;
+                partial.bulk = Some(length);
+            }
+
             // As in Redis, the two bytes after an argument are skipped without checking that they are a line
             // end.
             if self.buffer.len() < length + LINE_END_BYTES {
                 return Ok(None);
             }
-            partial.arguments.push(self.buffer.split_to(length).freeze());
+            if !partial.is_dropped {
+                partial.arguments.push(self.buffer.split_to(length).freeze());
+            }
             partial.missing -= 1;
             partial.bulk = None;
             self.buffer.advance(LINE_END_BYTES);
@@ -293,6 +320,24 @@ mod tests {
         }
         let bytes: Vec<&[u8]> = MIXED.chunks(1).collect();
         assert_eq!(decode(bytes, Allowance::new(true)).0, expected);
+    }
+
+    #[test]
+    fn dropped_request_spares_the_next() {
+        let (request, next) = (b"*2\r\n$4\r\nECHO\r\n$6\r\n\r\nQUIT\r\n", b"PING\r\n");
+        for cut in "*2\r\n".len()..request.len() {
+            let mut decoder = Decoder::default();
+            let mut requests = Vec::new();
+
+            for (index, byte) in request.iter().chain(next).enumerate() {
+                if index == cut {
+                    decoder.drop_request();
+                }
+                decoder.take(&[*byte]);
+                requests.extend(decoder.next(Allowance::new(true)).unwrap());
+            }
+            assert_eq!(requests, [vec![], vec![Bytes::from("PING")]], "cut at {cut}");
+        }
     }
 
     #[test]

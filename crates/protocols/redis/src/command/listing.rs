@@ -76,6 +76,10 @@ impl Visitor for Matching {
         self.bytes <= LISTING_BYTES_MAX
     }
 
+    fn bytes(&self) -> usize {
+        self.found.capacity() * size_of::<Reply>()
+    }
+
     fn reply(self: Box<Self>) -> Reply {
         if self.bytes > LISTING_BYTES_MAX { Error::ListingTooLong.into() } else { Reply::Array(self.found) }
     }
@@ -214,6 +218,10 @@ impl Visitor for ScanPage {
     /// Returns one more than it still examines, to know whether there are more.
     fn wants(&self) -> usize {
         self.count.saturating_sub(self.examined) + 1
+    }
+
+    fn bytes(&self) -> usize {
+        self.found.capacity() * size_of::<Reply>()
     }
 
     fn reply(self: Box<Self>) -> Reply {

@@ -10,30 +10,42 @@ use super::{Family, Name};
 use crate::limits::SUBSCRIPTIONS_MAX;
 use crate::{Error, Reply};
 
+/// Memory of a subscription besides its name, here and in the hub.
+const SUBSCRIPTION_BYTES: usize = 256;
+
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Subscriptions([BTreeSet<Name>; Family::ALL.len()]);
+pub(crate) struct Subscriptions {
+    names: [BTreeSet<Name>; Family::ALL.len()],
+    bytes: usize,
+}
 
 impl Subscriptions {
+    pub(crate) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
-        self.0.iter().all(BTreeSet::is_empty)
+        self.names.iter().all(BTreeSet::is_empty)
     }
 
     pub(crate) fn len(&self, family: Family) -> usize {
-        self.0[family as usize].len()
+        self.names[family as usize].len()
     }
 
     /// Adds all names, or none if that exceeds the limit. Returns one acknowledgement for each.
     pub(crate) fn add(&mut self, family: Family, names: &[Name]) -> Result<Reply, Error> {
         let new: BTreeSet<&Name> =
-            names.iter().filter(|name| !self.0[family as usize].contains(*name)).collect();
-        if self.0.iter().map(BTreeSet::len).sum::<usize>() + new.len() > SUBSCRIPTIONS_MAX {
+            names.iter().filter(|name| !self.names[family as usize].contains(*name)).collect();
+        if self.names.iter().map(BTreeSet::len).sum::<usize>() + new.len() > SUBSCRIPTIONS_MAX {
             return Err(Error::TooManySubscriptions);
         }
 
         // Each acknowledgement has the number of subscriptions after its own name was added.
         let mut replies = Vec::with_capacity(names.len());
         for name in names {
-            self.0[family as usize].insert(name.clone());
+            if self.names[family as usize].insert(name.clone()) {
+                self.bytes += SUBSCRIPTION_BYTES + name.len();
+            }
             replies.push(self.acknowledgement(family.subscribe(), family, Some(name)));
         }
         Ok(Reply::Several(replies))
@@ -42,12 +54,17 @@ impl Subscriptions {
     /// Removes these names, or all if `names` is empty. Returns one acknowledgement for each, and at least
     /// one.
     pub(crate) fn remove(&mut self, family: Family, names: &[Name]) -> (Vec<Name>, Reply) {
-        let names: Vec<Name> =
-            if names.is_empty() { self.0[family as usize].iter().cloned().collect() } else { names.to_vec() };
+        let names: Vec<Name> = if names.is_empty() {
+            self.names[family as usize].iter().cloned().collect()
+        } else {
+            names.to_vec()
+        };
 
         let mut replies = Vec::with_capacity(names.len());
         for name in &names {
-            self.0[family as usize].remove(name);
+            if self.names[family as usize].remove(name) {
+                self.bytes -= SUBSCRIPTION_BYTES + name.len();
+            }
             replies.push(self.acknowledgement(family.unsubscribe(), family, Some(name)));
         }
 

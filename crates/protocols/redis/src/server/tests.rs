@@ -4,6 +4,7 @@
 //! a limit or a disconnect does not work.
 
 mod blocking;
+mod memory;
 mod redlock;
 mod subscriptions;
 

@@ -7,7 +7,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use observe::{Outcome, Requests};
 
 use super::ScrapeData;
-use super::instrument::{Instrument, Samples, atomic, by, counter, gauge, histogram, labelled, nested};
+use super::instrument::{Instrument, Samples, atomic, by, counter, gauge, histogram, labelled, nested, one};
 use crate::admission::Admission;
 use crate::config::Listener;
 
@@ -29,6 +29,26 @@ pub(super) const CONNECTIONS: &[Instrument] = &[
         "tenure_listener_connections_refused_total",
         "New connections that were refused because the limit was reached, and all others had sent a request.",
         |seen| by_listener(seen, |it| it.refused.load(Relaxed)),
+    ),
+    gauge(
+        "tenure_client_memory_bytes",
+        "Memory of the clients' requests, replies, watches and subscriptions, on all ports.",
+        |seen| one(seen.sources.client_memory.usage().held_bytes as u64),
+    ),
+    gauge(
+        "tenure_client_memory_budget_bytes",
+        "Limit of that memory. See docs/operations.md#clients-hold-too-much-memory.",
+        |seen| one(seen.sources.client_memory.usage().budget_bytes as u64),
+    ),
+    counter(
+        "tenure_client_memory_refusals_total",
+        "Large requests and replies that were refused, because they would take the last quarter of it.",
+        |seen| one(seen.sources.client_memory.usage().refusals),
+    ),
+    counter(
+        "tenure_client_memory_evictions_total",
+        "Connections that were closed because it was used up.",
+        |seen| one(seen.sources.client_memory.usage().evictions),
     ),
 ];
 

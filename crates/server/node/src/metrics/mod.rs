@@ -51,6 +51,7 @@ pub(crate) struct Metrics {
     pub gate: Gate,
     pub data: PathBuf,
     pub admissions: Vec<Arc<Admission>>,
+    pub client_memory: client_memory::Budget,
     pub doors: RespMetrics,
     pub grpc: Arc<Requests>,
     pub http: Arc<http::Metrics>,

@@ -9,7 +9,7 @@ use super::markdown::{Block, code_list, table, without_item_links};
 use super::source::{Source, doc};
 
 /// Each table: its marker, the crate, and the names of its constants. The other constants tune the internals.
-const TABLES: [(&str, &str, &str); 12] = [
+const TABLES: [(&str, &str, &str); 13] = [
     (
         "keys",
         "domain",
@@ -41,6 +41,7 @@ const TABLES: [(&str, &str, &str); 12] = [
     ),
     ("logins", "access", "PASSWORD_BYTES_MAX FAILURES_BEFORE_PAUSE PAUSE_MS PAUSE_MS_MAX FIRST_ADMINS_MAX"),
     ("load", "consensus", "COMMANDS_WAITING_MAX READS_WAITING_MAX LEADER_WAIT OUTCOME_WAIT"),
+    ("client memory", "client-memory", "NODE_MEMORY_PARTS BUDGET_BYTES_MIN RESERVE_PARTS SMALL_BYTES_MAX"),
     (
         "grpc",
         "api",

@@ -1,0 +1,204 @@
+//! Counts the memory of a gRPC call in the node's budget for clients: its request, and its replies until the
+//! socket has taken them.
+//!
+//! A large request for which there is no room is refused as `LIMIT` before it is read. A large reply is
+//! replaced by that refusal, which is safe because only reads have large replies that are not vital.
+
+use std::convert::Infallible;
+use std::sync::Arc;
+
+use client_memory::{Full, Held, Priority, Share, with_guard};
+use futures_util::StreamExt;
+use futures_util::future::BoxFuture;
+use http_body_util::{BodyExt, StreamBody};
+use hyper::body::Frame;
+use tonic::Status;
+use tonic::body::Body;
+use tonic::codegen::http::{HeaderMap, Request, Response};
+use tonic::codegen::{Bytes, Service};
+
+use crate::connection::StreamingRoom;
+use crate::limits::{CALL_BYTES, FRAME_BYTES, REQUEST_BYTES_MAX};
+use crate::refusal::Reason;
+
+/// Length of the prefix of a message: a flag for compression, and four bytes with its length.
+const PREFIX_BYTES: usize = 5;
+
+/// The greatest factor by which gzip expands data.
+const EXPANSION_MAX: usize = 1032;
+
+/// Calls a service, and counts the memory of that call.
+pub(crate) fn metered<S>(
+    services: &mut S,
+    request: Request<Body>,
+    priority: Priority,
+) -> BoxFuture<'static, Result<Response<Body>, Infallible>>
+where
+    S: Service<Request<Body>, Response = Response<Body>, Error = Infallible>,
+    S::Future: Send + 'static,
+{
+    let connection = request.extensions().get::<StreamingRoom>().expect("each connection sets it");
+    let share = connection.memory().clone();
+    let call = Arc::new(share.hold(CALL_BYTES));
+
+    let answer = services.call(request.map(|body| metered_request(body, call.clone(), priority)));
+    Box::pin(async move {
+        let Ok(answer) = answer.await;
+        call.resize(CALL_BYTES);
+        Ok(answer.map(|body| metered_reply(body, share, call, priority)))
+    })
+}
+
+/// Makes room for each message when its length arrives, because tonic then allocates its buffer.
+fn metered_request(body: Body, call: Arc<Held>, priority: Priority) -> Body {
+    let mut messages = Messages::default();
+    let frames = body.into_data_stream().map(move |chunk| {
+        let chunk = chunk?;
+
+        // A message exists twice: as it has arrived, and decoded.
+        let bytes = CALL_BYTES + 2 * messages.longest_in(&chunk);
+        call.grow_to(bytes, priority).map_err(refusal)?;
+        Ok::<_, Status>(Frame::data(chunk))
+    });
+    Body::new(StreamBody::new(frames))
+}
+
+fn metered_reply(body: Body, share: Share, call: Arc<Held>, priority: Priority) -> Body {
+    Body::new(body.map_frame(move |frame| {
+        let data = match frame.into_data() {
+            Ok(data) => data,
+            Err(trailers) => return trailers,
+        };
+
+        match share.try_hold(FRAME_BYTES + data.len(), priority) {
+            Ok(held) => Frame::data(with_guard(data, (held, call.clone()))),
+            Err(full) => refusal_as_trailers(full),
+        }
+    }))
+}
+
+fn refusal(full: Full) -> Status {
+    Reason::Limit.status(full.to_string())
+}
+
+/// Returns the frame that ends a call whose headers are sent already.
+fn refusal_as_trailers(full: Full) -> Frame<Bytes> {
+    let mut trailers = HeaderMap::new();
+    refusal(full).add_header(&mut trailers).expect("the message is plain text");
+    Frame::trailers(trailers)
+}
+
+/// Position in the messages of a request, which can arrive in any pieces.
+#[derive(Default)]
+struct Messages {
+    prefix: [u8; PREFIX_BYTES],
+    prefix_bytes: usize,
+    /// The part of the present message that has not arrived yet.
+    missing_bytes: usize,
+}
+
+impl Messages {
+    /// Follows the next piece. Returns the size that the longest message which begins in it can have.
+    fn longest_in(&mut self, mut piece: &[u8]) -> usize {
+        let mut longest = 0;
+        loop {
+            let skipped = self.missing_bytes.min(piece.len());
+            self.missing_bytes -= skipped;
+            let Some((byte, rest)) = piece[skipped..].split_first() else { return longest };
+            piece = rest;
+
+            self.prefix[self.prefix_bytes] = *byte;
+            self.prefix_bytes += 1;
+            if self.prefix_bytes == PREFIX_BYTES {
+                longest = longest.max(self.begin_message());
+            }
+        }
+    }
+
+    fn begin_message(&mut self) -> usize {
+        let [compression, length @ ..] = self.prefix;
+        self.prefix_bytes = 0;
+        self.missing_bytes = u32::from_be_bytes(length) as usize;
+
+        match (self.missing_bytes, compression) {
+            // tonic refuses it without a buffer, and its error names the right limit.
+            (length, _) if length > REQUEST_BYTES_MAX => 0,
+            (length, 0) => length,
+            (length, _) => REQUEST_BYTES_MAX.min(length * EXPANSION_MAX),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use client_memory::Budget;
+    use client_memory::limits::SMALL_BYTES_MAX;
+    use http_body_util::Full as Whole;
+
+    use super::*;
+
+    fn message(compression: u8, length: usize) -> Vec<u8> {
+        [&[compression][..], &(length as u32).to_be_bytes(), &vec![0; length]].concat()
+    }
+
+    /// Returns a connection of a node in which only the reserve is free, and the memory of another.
+    fn crowded() -> (Share, Held) {
+        let budget = Budget::new(16 << 20);
+        (budget.open(None), budget.open(None).hold(12 << 20))
+    }
+
+    fn body_of(bytes: Vec<u8>) -> Body {
+        Body::new(Whole::new(Bytes::from(bytes)))
+    }
+
+    #[test]
+    fn lengths_do_not_depend_on_cuts() {
+        let bytes = [message(0, 3), message(0, 0), message(0, 70), message(0, 9)].concat();
+        for cut in 0..=bytes.len() {
+            let mut messages = Messages::default();
+            let (left, right) = bytes.split_at(cut);
+            assert_eq!(messages.longest_in(left).max(messages.longest_in(right)), 70, "cut at {cut}");
+        }
+    }
+
+    #[test]
+    fn compressed_message_counts_expanded() {
+        let size_of = |compression, length| Messages::default().longest_in(&message(compression, length));
+        assert_eq!([size_of(1, 10), size_of(1, 2000)], [10 * EXPANSION_MAX, REQUEST_BYTES_MAX]);
+        assert_eq!(
+            [size_of(0, REQUEST_BYTES_MAX), size_of(0, REQUEST_BYTES_MAX + 1)],
+            [REQUEST_BYTES_MAX, 0]
+        );
+    }
+
+    #[tokio::test]
+    async fn large_request_needs_room_unless_vital() {
+        let (share, _other) = crowded();
+        let read = |priority| {
+            metered_request(body_of(message(0, REQUEST_BYTES_MAX)), Arc::new(share.hold(0)), priority)
+                .collect()
+        };
+
+        let refused = read(Priority::Ordinary).await.unwrap_err();
+        assert_eq!(wire::reason_of(&refused), Some(Reason::Limit));
+        assert!(read(Priority::Vital).await.is_ok());
+    }
+
+    #[tokio::test]
+    async fn large_reply_becomes_a_refusal() {
+        let (share, _other) = crowded();
+        let first_frame = async |length| {
+            let call = Arc::new(share.hold(CALL_BYTES));
+            let mut body = metered_reply(body_of(vec![0; length]), share.clone(), call, Priority::Ordinary);
+            body.frame().await.unwrap().unwrap()
+        };
+
+        let trailers = first_frame(SMALL_BYTES_MAX).await.into_trailers().unwrap();
+        assert_eq!(wire::reason_of(&Status::from_header_map(&trailers).unwrap()), Some(Reason::Limit));
+
+        let queued = first_frame(SMALL_BYTES_MAX - FRAME_BYTES).await;
+        assert_eq!(share.held_bytes(), CALL_BYTES + SMALL_BYTES_MAX);
+        drop(queued);
+        assert_eq!(share.held_bytes(), 0);
+    }
+}
