@@ -70,10 +70,9 @@ def peak_bytes(pid):
     return int(line.split()[1]) * 1024
 
 
-class FullMemory(unittest.TestCase):
-    """The state of a lease takes a quarter of the capacity, and keys with the longest values most of the rest."""
+class LimitedNodes(unittest.TestCase):
+    """Three nodes under a resource limit, and the means to fill their store."""
 
-    share_before_orders = 0.97
     resource = "-d"
 
     @classmethod
@@ -88,6 +87,38 @@ class FullMemory(unittest.TestCase):
         self.pids = {node["id"]: node["pid"] for node in self.desk.healthy()}
         self.keys, self.numbers, self.peak = [], itertools.count(), 0
         self.archive_token = self.desk.run("lease acquire archive --holder test --ttl 2h")["token"]
+
+    def assert_no_node_has_ended(self):
+        self.assertEqual({node["id"]: node["pid"] for node in self.desk.healthy()}, self.pids)
+        self.peak = max(self.peak, *map(peak_bytes, self.pids.values()))
+
+    def add_keys(self):
+        keys = [f"key:{next(self.numbers)}" for _ in range(PIPELINE)]
+        self.assertEqual(set(redis(1, [("SET", key, os.urandom(VALUE_BYTES)) for key in keys])), {"+OK"})
+        self.keys += keys
+
+    def write_state(self, lease, token):
+        """Adds a value to the state of a lease, and returns the HTTP status."""
+        values = {f"value:{next(self.numbers)}": os.urandom(VALUE_BYTES // 2).hex()}
+        try:
+            http("POST", port_of(1, "http"), f"api/v1/leases/{lease}/state", {"token": token, "values": values})
+        except urllib.error.HTTPError as error:
+            return error.code
+        return 200
+
+    def share(self, node=1):
+        return metric(node, "tenure_state_size_bytes") / metric(node, "tenure_state_capacity_bytes")
+
+    def fill_store(self, share):
+        """The state of a lease takes a quarter of that share of the capacity, and keys with the longest values the rest."""
+        while self.share() < share / 4:
+            self.assertEqual(self.write_state("archive", self.archive_token), 200)
+        while self.share() < share:
+            self.add_keys()
+
+
+class FullMemory(LimitedNodes):
+    share_before_orders = 0.97
 
     def test_nodes_and_bot_survive(self):
         bot, other = Port(self, self.desk, flags="--ttl 30s"), Port(self, self.desk, strategy="other")
@@ -155,10 +186,7 @@ class FullMemory(unittest.TestCase):
         self.desk.run(f"lease release notes --holder test --token {token}")
 
     def fill(self, trader):
-        while self.share() < self.share_before_orders / 4:
-            self.assertEqual(self.write_state("archive", self.archive_token), 200)
-        while self.share() < self.share_before_orders:
-            self.add_keys()
+        self.fill_store(self.share_before_orders)
         self.assertEqual([it["severity"] for it in self.problems()], ["warning"] * (self.share_before_orders >= 0.8))
 
         self.order_until_refused(trader, EXPIRING)
@@ -246,27 +274,6 @@ class FullMemory(unittest.TestCase):
 
         self.pids[added] = member.pid
         eventually(lambda: metric(NEW_MEMBER, "tenure_state_size_bytes") >= metric(1, "tenure_state_capacity_bytes"))
-
-    def assert_no_node_has_ended(self):
-        self.assertEqual({node["id"]: node["pid"] for node in self.desk.healthy()}, self.pids)
-        self.peak = max(self.peak, *map(peak_bytes, self.pids.values()))
-
-    def add_keys(self):
-        keys = [f"key:{next(self.numbers)}" for _ in range(PIPELINE)]
-        self.assertEqual(set(redis(1, [("SET", key, os.urandom(VALUE_BYTES)) for key in keys])), {"+OK"})
-        self.keys += keys
-
-    def write_state(self, lease, token):
-        """Adds a value to the state of a lease, and returns the HTTP status."""
-        values = {f"value:{next(self.numbers)}": os.urandom(VALUE_BYTES // 2).hex()}
-        try:
-            http("POST", port_of(1, "http"), f"api/v1/leases/{lease}/state", {"token": token, "values": values})
-        except urllib.error.HTTPError as error:
-            return error.code
-        return 200
-
-    def share(self, node=1):
-        return metric(node, "tenure_state_size_bytes") / metric(node, "tenure_state_capacity_bytes")
 
     def position(self, strategy):
         (position,) = (it for it in self.desk.run("position list") if it["strategy"] == strategy)

@@ -87,7 +87,7 @@ pub(crate) fn memory() -> Result<bool> {
     let mut has_passed = true;
     for mebibytes in ["1024", "2048"] {
         let mut tests = Command::new(&python);
-        tests.args(["-B", "test_memory.py"]).current_dir(root().join("tests/port"));
+        tests.args(["-B", "-m", "unittest", "test_memory", "test_flood"]).current_dir(root().join("tests/port"));
         has_passed &= succeeds(tests.env("TENURE_BIN", &program).env("TENURE_MEMORY_MIB", mebibytes))?;
     }
     Ok(has_passed)
