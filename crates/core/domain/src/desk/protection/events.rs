@@ -131,6 +131,7 @@ pub(crate) fn on(desk: &mut DeskMut<'_>, event: Event<'_>) {
                 watches::note_closed_order(desk, order);
                 failed_exits::note_outcome(desk, before, order);
                 owed_stops::note_unsent_order(desk, order);
+                owed_stops::note_failed_stop(desk, order);
                 owed_stops::note_canceled_exit(desk, order);
             }
         }

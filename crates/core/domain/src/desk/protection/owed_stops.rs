@@ -65,6 +65,17 @@ pub(super) fn note_unsent_order(desk: &mut DeskMut<'_>, order: &Order) {
     }
 }
 
+/// Follows an order that has closed. After a stop that the exchange has not taken, the bot's next one is due
+/// again: alone it would retry, and an obstacle can keep it from that.
+pub(super) fn note_failed_stop(desk: &mut DeskMut<'_>, order: &Order) {
+    let key = order.position_key();
+    let has_failed = matches!(order.end_at_venue(), Some(Status::Rejected | Status::NeverPlaced));
+
+    if has_failed && order.may_be_stop_loss() && !order.is_closing && can_be_owed(desk.view(), &key) {
+        expect_next_stop_of_known_terms(desk, &key);
+    }
+}
+
 /// Follows the fills of an entry, after which its bot must enlarge its stop.
 pub(super) fn note_fills(desk: &mut DeskMut<'_>, before: &Order, order: &Order) {
     // The position grows with the trades, and a report of the filled quantity can come before them.
@@ -75,9 +86,8 @@ pub(super) fn note_fills(desk: &mut DeskMut<'_>, before: &Order, order: &Order) 
         && can_be_owed(desk.view(), &key)
         && order.side() == Some(desk.risk().closing_side(&key).opposite());
 
-    if is_filled_entry && last_terms(desk.view(), &key).is_some() {
-        expect_next_stop(desk, &key);
-        owe_if_obstructed(desk, &key);
+    if is_filled_entry {
+        expect_next_stop_of_known_terms(desk, &key);
     }
 }
 
@@ -113,6 +123,14 @@ pub(super) fn note_obstacles(desk: &mut DeskMut<'_>) {
 
     for key in Vec::from_iter(expecting.map(|(key, _)| key.clone())) {
         owe_if_obstructed(desk, &key);
+    }
+}
+
+/// Expects a stop from a bot that has had one, and owes it at once if an obstacle lasts.
+fn expect_next_stop_of_known_terms(desk: &mut DeskMut<'_>, key: &PositionKey) {
+    if last_terms(desk.view(), key).is_some() {
+        expect_next_stop(desk, key);
+        owe_if_obstructed(desk, key);
     }
 }
 
