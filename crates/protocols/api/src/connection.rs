@@ -20,18 +20,16 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tonic::Status;
 use tonic::transport::server::Connected;
 
-use crate::limits::{
-    SHORT_TURN_BYTES, STREAMING_CALLS_PER_CONNECTION_MAX, STREAMS_PER_CONNECTION_MAX, TURN_BYTES,
-};
+use crate::limits::{STREAMING_CALLS_PER_CONNECTION_MAX, STREAMS_PER_CONNECTION_MAX};
 use crate::refusal::Reason;
+use crate::turn::Turn;
 
 const _: () = assert!(STREAMING_CALLS_PER_CONNECTION_MAX < STREAMS_PER_CONNECTION_MAX as usize);
 
 pub(crate) struct Connection {
     socket: Incoming,
     room: StreamingRoom,
-    /// Bytes that were read since other tasks have last run.
-    turn_bytes: usize,
+    turn: Turn,
 }
 
 impl Connection {
@@ -39,7 +37,7 @@ impl Connection {
         let calls = Arc::new(Semaphore::new(STREAMING_CALLS_PER_CONNECTION_MAX));
         let memory = budget.open(accepted.remote.address);
         let room = StreamingRoom { calls, memory, remote: accepted.remote.clone() };
-        Self { socket: Incoming(accepted), room, turn_bytes: 0 }
+        Self { socket: Incoming(accepted), room, turn: Turn::default() }
     }
 
     /// Returns the socket, or an error that ends the connection if it holds too much memory.
@@ -48,21 +46,6 @@ impl Connection {
             Poll::Ready(()) => Err(io::ErrorKind::OutOfMemory.into()),
             Poll::Pending => Ok(Pin::new(&mut self.socket)),
         }
-    }
-
-    /// Reads at most `bytes_max`, and returns their number.
-    fn poll_read_up_to(
-        &mut self,
-        cx: &mut Context<'_>,
-        buf: &mut ReadBuf<'_>,
-        bytes_max: usize,
-    ) -> Poll<io::Result<usize>> {
-        let mut part = ReadBuf::new(buf.initialize_unfilled_to(bytes_max.min(buf.remaining())));
-        ready!(self.socket(cx)?.poll_read(cx, &mut part))?;
-
-        let bytes = part.filled().len();
-        buf.advance(bytes);
-        Poll::Ready(Ok(bytes))
     }
 }
 
@@ -109,25 +92,19 @@ impl AsyncRead for Connection {
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let is_short = self.room.memory.budget().is_short();
-        let turn_bytes_max = if is_short { SHORT_TURN_BYTES } else { TURN_BYTES };
+        ready!(self.turn.poll_pause(cx));
 
-        // A return of `Pending` ends the turn, for whichever cause.
-        let turn_bytes = std::mem::take(&mut self.turn_bytes);
-        if turn_bytes >= turn_bytes_max {
-            cx.waker().wake_by_ref();
+        let before = buf.filled().len();
+        let Poll::Ready(read) = self.socket(cx)?.poll_read(cx, buf) else {
+            self.turn.end();
             return Poll::Pending;
-        }
-
-        let bytes = if is_short {
-            ready!(self.poll_read_up_to(cx, buf, turn_bytes_max))?
-        } else {
-            let before = buf.filled().len();
-            ready!(self.socket(cx)?.poll_read(cx, buf))?;
-            buf.filled().len() - before
         };
-        self.turn_bytes = turn_bytes + bytes;
-        Poll::Ready(Ok(()))
+        read?;
+
+        // The bytes must begin no calls if counting them has evicted the connection.
+        let Self { turn, room, .. } = &mut *self;
+        turn.count(&buf.filled()[before..], &room.memory);
+        Poll::Ready(self.socket(cx).map(drop))
     }
 }
 

@@ -27,6 +27,7 @@ mod observed;
 pub mod order;
 mod pacing;
 mod page;
+mod prefixes;
 mod progress;
 pub mod refusal;
 pub mod risk;
@@ -34,6 +35,7 @@ pub mod server;
 mod services;
 pub mod standby;
 mod trailers;
+mod turn;
 pub mod venue;
 mod write_id;
 

@@ -84,12 +84,10 @@ pub const CALL_BYTES: usize = 20 * 1024;
 /// Memory that a queued piece of a reply counts for, besides its bytes.
 pub const FRAME_BYTES: usize = 256;
 
-/// Bytes that a connection reads before other tasks run. HTTP/2 buffers them until the tasks of their calls
-/// have run, and only those count them in the budget for clients.
+/// Bytes and new calls after which a connection pauses, so that the tasks of its calls run. Only those count
+/// their memory in the budget for clients.
 pub const TURN_BYTES: usize = 32 * 1024;
-
-/// The same while that budget is short. So few bytes begin only some dozen calls.
-pub const SHORT_TURN_BYTES: usize = 2 * 1024;
+pub const TURN_CALLS: usize = 32;
 
 /// Maximum number of messages that wait for the watcher of a lease or of the cluster. One is enough, because
 /// each shows the newest state.

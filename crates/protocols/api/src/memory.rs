@@ -19,6 +19,7 @@ use tonic::codegen::{Bytes, Service};
 
 use crate::connection::StreamingRoom;
 use crate::limits::{CALL_BYTES, FRAME_BYTES, REQUEST_BYTES_MAX};
+use crate::prefixes::Prefixes;
 use crate::refusal::Reason;
 
 /// Length of the prefix of a message: a flag for compression, and four bytes with its length.
@@ -40,6 +41,10 @@ where
     let connection = request.extensions().get::<StreamingRoom>().expect("each connection sets it");
     let share = connection.memory().clone();
     let call = Arc::new(share.hold(CALL_BYTES));
+    if share.is_evicted() {
+        let closing = Reason::Limit.status("this connection holds too much memory, and is being closed");
+        return Box::pin(async move { Ok(closing.into_http()) });
+    }
 
     let answer = services.call(request.map(|body| metered_request(body, call.clone(), priority)));
     Box::pin(async move {
@@ -51,12 +56,12 @@ where
 
 /// Makes room for each message when its length arrives, because tonic then allocates its buffer.
 fn metered_request(body: Body, call: Arc<Held>, priority: Priority) -> Body {
-    let mut messages = Messages::default();
+    let mut messages = Prefixes::after(0);
     let frames = body.into_data_stream().map(move |chunk| {
         let chunk = chunk?;
 
         // A message exists twice: as it has arrived, and decoded.
-        let bytes = CALL_BYTES + 2 * messages.longest_in(&chunk);
+        let bytes = CALL_BYTES + 2 * longest_message(&mut messages, &chunk);
         call.grow_to(bytes, priority).map_err(refusal)?;
         Ok::<_, Status>(Frame::data(chunk))
     });
@@ -88,45 +93,20 @@ fn refusal_as_trailers(full: Full) -> Frame<Bytes> {
     Frame::trailers(trailers)
 }
 
-/// Position in the messages of a request, which can arrive in any pieces.
-#[derive(Default)]
-struct Messages {
-    prefix: [u8; PREFIX_BYTES],
-    prefix_bytes: usize,
-    /// The part of the present message that has not arrived yet.
-    missing_bytes: usize,
-}
-
-impl Messages {
-    /// Follows the next piece. Returns the size that the longest message which begins in it can have.
-    fn longest_in(&mut self, mut piece: &[u8]) -> usize {
-        let mut longest = 0;
-        loop {
-            let skipped = self.missing_bytes.min(piece.len());
-            self.missing_bytes -= skipped;
-            let Some((byte, rest)) = piece[skipped..].split_first() else { return longest };
-            piece = rest;
-
-            self.prefix[self.prefix_bytes] = *byte;
-            self.prefix_bytes += 1;
-            if self.prefix_bytes == PREFIX_BYTES {
-                longest = longest.max(self.begin_message());
-            }
-        }
-    }
-
-    fn begin_message(&mut self) -> usize {
-        let [compression, length @ ..] = self.prefix;
-        self.prefix_bytes = 0;
-        self.missing_bytes = u32::from_be_bytes(length) as usize;
-
-        match (self.missing_bytes, compression) {
+/// Follows the next piece of a request. Returns the size that the longest message which begins in it can have.
+fn longest_message(messages: &mut Prefixes<PREFIX_BYTES>, piece: &[u8]) -> usize {
+    let mut longest = 0;
+    messages.follow(piece, |[compression, length @ ..]| {
+        let length = u32::from_be_bytes(length) as usize;
+        longest = longest.max(match compression {
             // tonic refuses it without a buffer, and its error names the right limit.
-            (length, _) if length > REQUEST_BYTES_MAX => 0,
-            (length, 0) => length,
-            (length, _) => REQUEST_BYTES_MAX.min(length * EXPANSION_MAX),
-        }
-    }
+            _ if length > REQUEST_BYTES_MAX => 0,
+            0 => length,
+            _ => REQUEST_BYTES_MAX.min(length * EXPANSION_MAX),
+        });
+        length
+    });
+    longest
 }
 
 #[cfg(test)]
@@ -152,18 +132,9 @@ mod tests {
     }
 
     #[test]
-    fn lengths_do_not_depend_on_cuts() {
-        let bytes = [message(0, 3), message(0, 0), message(0, 70), message(0, 9)].concat();
-        for cut in 0..=bytes.len() {
-            let mut messages = Messages::default();
-            let (left, right) = bytes.split_at(cut);
-            assert_eq!(messages.longest_in(left).max(messages.longest_in(right)), 70, "cut at {cut}");
-        }
-    }
-
-    #[test]
     fn compressed_message_counts_expanded() {
-        let size_of = |compression, length| Messages::default().longest_in(&message(compression, length));
+        let size_of =
+            |compression, length| longest_message(&mut Prefixes::after(0), &message(compression, length));
         assert_eq!([size_of(1, 10), size_of(1, 2000)], [10 * EXPANSION_MAX, REQUEST_BYTES_MAX]);
         assert_eq!(
             [size_of(0, REQUEST_BYTES_MAX), size_of(0, REQUEST_BYTES_MAX + 1)],
