@@ -212,7 +212,7 @@ class FullMemory(LimitedNodes):
         self.assertIn(f"{(LIMIT - UNUSED_ADDRESSES[self.resource]) // MIB} MiB of memory", problem["what"])
 
         self.assertEqual(self.write_state("archive", self.archive_token), 429)
-        self.assert_import_changes_nothing()
+        self.assert_import_is_whole_or_nothing()
         self.desk.run(f"lease state set grid level 1 --token {self.desk.run('lease get grid')['token']}")
         self.assertIn(REFUSAL, bot.send("POST order", MARKET).body["msg"])
         for node in self.pids:
@@ -227,13 +227,14 @@ class FullMemory(LimitedNodes):
         with self.desk.switched("kill-switch engage --yes", "kill-switch release"):
             self.assertEqual(redis(1, [("SET", "manual", "bot", "NX", "PX", 1000)]), ["+OK"], "a lease of the desk")
 
-    def assert_import_changes_nothing(self):
+    def assert_import_is_whole_or_nothing(self):
+        """The note passes. The state of the archive is more than the operators' part of the reserve."""
         export = self.desk.directory / "export"
-        export.write_text(self.desk.command("lease state export notes").stdout)
-
-        refused = self.desk.command(f"lease state import notes {export} --reason test --yes")
-        self.assertEqual(refused.returncode, 8, refused)
-        self.assertEqual(self.desk.command("lease state export notes").stdout.count('"key"'), 1)
+        for source, exit_code in (("notes", 0), ("archive", 8)):
+            export.write_text(self.desk.command(f"lease state export {source}").stdout)
+            imported = self.desk.command(f"lease state import notes {export} --reason test --yes")
+            self.assertEqual(imported.returncode, exit_code, imported.stderr)
+            self.assertEqual(self.desk.command("lease state export notes").stdout.count('"key"'), 1)
 
     def catch_up_by_snapshot(self):
         """A follower holds its old state and the new one, and the others write snapshots while their values are replaced."""

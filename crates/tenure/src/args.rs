@@ -27,6 +27,7 @@ use crate::cluster::backup::BackupCommand;
 use crate::cluster::bench::Bench;
 use crate::cluster::check::Check;
 use crate::cluster::drill::DrillCommand;
+use crate::cluster::election::ElectionCommand;
 use crate::cluster::lease::Lease;
 use crate::cluster::members::{Leader, Member};
 use crate::cluster::notify::NotifyCommand;
@@ -130,6 +131,9 @@ pub enum Command {
     /// grows.
     #[command(subcommand)]
     Lease(Lease),
+    /// Declare the key of a Redis election, so that it has room, a history and alerts.
+    #[command(subcommand)]
+    Election(ElectionCommand),
     /// Run a bot as a strategy of the desk, behind an exchange port. A second copy waits as its standby.
     Run(Run),
     /// Submit, cancel, list and export orders. Each order is recorded before it reaches an exchange.

@@ -8,23 +8,10 @@ use clap::{Command, CommandFactory};
 use crate::args::{Args, HELP_WIDTH_MAX};
 
 /// The headings of `tenure --help`, each with its commands. A test checks that every command is listed once.
-const GROUPS: [(&str, &[&str]); 7] = [
+const GROUPS: [(&str, &[&str]); 8] = [
     ("Get started", &["dev", "setup", "init", "context", "completion"]),
-    (
-        "Trade",
-        &[
-            "desk",
-            "run",
-            "lease",
-            "order",
-            "position",
-            "balance",
-            "reconcile",
-            "journal",
-            "statement",
-            "venue",
-        ],
-    ),
+    ("Elect a leader", &["lease", "election"]),
+    ("Trade", &["desk", "run", "order", "position", "balance", "reconcile", "journal", "statement", "venue"]),
     ("Stop trading", &["stop", "resume", "kill-switch", "mode", "breaker"]),
     ("Monitor", &["status", "check", "history", "report", "audit", "notify", "safeguard"]),
     ("Operate the cluster", &["node", "member", "leader", "drain", "upgrade", "backup", "recover"]),

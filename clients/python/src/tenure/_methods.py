@@ -46,7 +46,7 @@ _LOCAL_READS = (
     | _of("Lease", "StandBy ReportHolder")
 )
 _LINEARIZABLE_READS = (
-    _of("Lease", "Get List ReadState")
+    _of("Lease", "Get List ReadState ListElections ListGrants")
     | _of("Order", "Get List Check")
     | _of("Account", "Positions Balances Report Overview Series Journal Statement")
     | _of("Config", "Show Switches Audits PlanFlatten")

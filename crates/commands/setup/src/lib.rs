@@ -5,8 +5,8 @@
 //! and prints no secret. In reading order:
 //! * [`folder`]: the set-up folder; [`manifest`]: the file by which a sub-folder is recognised; `history`:
 //!   the file by which an older copy is; `settings`: the arguments of `create`;
-//! * `create`, `addresses` (`move`), `replace`, `receivers` (`notify`), [`certificates`] (`renew`), `rotate`:
-//!   the commands that change it; `rebuild`: makes a lost one anew;
+//! * `create`, `addresses` (`move`), `replace`, `receivers` (`notify`), [`certificates`] (`renew`), `rotate`,
+//!   `password`: the commands that change it; `rebuild`: makes a lost one anew;
 //! * `account`, `bot`: add an account and a bot; [`desk_file`]: the desk file that they extend;
 //! * `complete`: writes the files that a folder lacks; `node_file`: a node's config file; `tokens`: the
 //!   folder's access tokens in the cluster;
@@ -29,6 +29,7 @@ pub mod install;
 pub mod manifest;
 pub mod names;
 mod node_file;
+mod password;
 mod rebuild;
 mod receivers;
 mod replace;
@@ -67,6 +68,8 @@ pub enum SetupCommand {
     /// Replace the access tokens of the operator, the backups and the bots. The old ones stay valid until
     /// --finish.
     Rotate(rotate::Rotate),
+    /// Replace the Redis password. The old one stays valid until --finish.
+    Password(password::Password),
     /// Give nodes other addresses. They keep their ids and their data.
     Move(addresses::Move),
     /// Replace a lost machine: remove its member, add a new one, and write its folder.
@@ -84,6 +87,7 @@ pub fn run(command: &SetupCommand, format: Format) -> Result<()> {
         SetupCommand::Notify(notify) => receivers::run(notify)?.print(format),
         SetupCommand::Renew(renew) => certificates::renew(renew)?.print(format),
         SetupCommand::Rotate(rotate) => rotate::run(rotate)?.print(format),
+        SetupCommand::Password(password) => password::run(password)?.print(format),
         SetupCommand::Move(to_move) => addresses::run(to_move)?.print(format),
         SetupCommand::Replace(replace) => replace::run(replace)?.print(format),
         SetupCommand::Rebuild(rebuild) => rebuild::run(rebuild)?.print(format),

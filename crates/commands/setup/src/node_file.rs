@@ -17,6 +17,7 @@ pub(crate) const DATA: &str = "/var/lib/tenure";
 pub(crate) const CERTIFICATE: &str = "tls/node.crt";
 pub(crate) const KEY: &str = "tls/node.key";
 pub(crate) const REDIS_PASSWORD: &str = "redis.password";
+pub(crate) const OLD_REDIS_PASSWORD: &str = "old-redis.password";
 
 /// The hashes of the first users' access tokens.
 pub(crate) struct FirstHashes {
@@ -62,6 +63,8 @@ admin = "{admin}"
 
 [access.first_users]
 backup = {{ role = "backup", token_sha256 = "{backup}" }}
+# The user of the Redis password. It has all keys but the leases of strategies.
+default = {{ role = "client" }}
 
 [redis]
 password_file = "{REDIS_PASSWORD}"
@@ -143,8 +146,10 @@ pub(crate) fn set(table: &mut Item, key: &str, value: impl Into<toml_edit::Value
 pub(crate) fn relative_files(settings: &Table) -> BTreeSet<PathBuf> {
     let mut files = BTreeSet::new();
     for (key, value) in settings {
-        let names_file =
-            matches!(key.as_str(), "file" | "password_file" | "certificate" | "key" | "authority");
+        let names_file = matches!(
+            key.as_str(),
+            "file" | "password_file" | "old_password_file" | "certificate" | "key" | "authority"
+        );
         match value {
             // A first admin can have any name.
             Value::Table(_) if key == "first_admins" => {}

@@ -26,11 +26,12 @@ const LEVEL_MIN: FeatureLevel = FeatureLevel(6);
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct FirstUsers(pub BTreeMap<UserName, FirstUser>);
 
-/// A first user has a role and one access token, and no scope.
+/// A first user has a role and no scope.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct FirstUser {
     pub role: Role,
-    pub token: TokenHash,
+    /// `None` for the user of the Redis password, which only a new cluster gets, and no restored one.
+    pub token: Option<TokenHash>,
 }
 
 /// The actions that give a first state its users.
@@ -47,8 +48,12 @@ impl FirstUsers {
 
     /// Returns the feature level that every initial member must be able to read.
     pub(crate) fn level_min(&self) -> FeatureLevel {
-        let has_backup_role = self.0.values().any(|user| user.role == Role::Backup);
-        if has_backup_role { level::LEAST_PRIVILEGE } else { LEVEL_MIN }
+        let level_of = |user: &FirstUser| match user.role {
+            Role::Client => level::CLIENT_ROLE,
+            Role::Backup => level::LEAST_PRIVILEGE,
+            Role::Viewer | Role::Trader | Role::Operator | Role::Admin => LEVEL_MIN,
+        };
+        self.0.values().map(level_of).max().unwrap_or(LEVEL_MIN)
     }
 
     /// Returns the users of a node without a state. No command has added them, so their serials are 0.
@@ -65,7 +70,7 @@ impl FirstUsers {
                 expires_ms: None,
                 issuer: None,
             };
-            access.tokens.insert(*hash, token);
+            access.tokens.extend(hash.map(|hash| (hash, token)));
         }
         access
     }
@@ -80,17 +85,30 @@ impl FirstUsers {
                 bytes.extend(format!(" {role}").as_bytes());
             }
             bytes.push(0);
-            bytes.extend(hash.0);
+            bytes.extend(hash.iter().flat_map(|hash| hash.0));
         }
         bytes
     }
 
     /// Returns whether `access` lacks one of the tokens.
     pub(crate) fn are_missing_in(&self, access: &Access) -> bool {
-        self.0.values().any(|user| !access.tokens.contains_key(&user.token))
+        self.0.values().filter_map(|user| user.token).any(|token| !access.tokens.contains_key(&token))
     }
 
-    /// Returns the actions that add the users to `access`, and enforce permissions.
+    /// Returns the actions that add the users without a token.
+    pub(crate) fn additions_to_new_cluster(&self, cause: &Audit) -> Vec<Action> {
+        let add = |(user, FirstUser { role, .. }): (&UserName, &FirstUser)| {
+            let audit = Box::new(Audit { action: "user add".into(), ..cause.clone() });
+            Action::Access(Box::new(AccessAction::AddUser {
+                user: user.clone(),
+                rights: Rights::new(*role),
+                audit,
+            }))
+        };
+        self.0.iter().filter(|(_, user)| user.token.is_none()).map(add).collect()
+    }
+
+    /// Returns the actions that add the users with a token to `access`, and enforce permissions.
     ///
     /// `remembered` has the subjects of the history's records of [`AUDIT_ACTION`]. If the history is
     /// incomplete it is `None`, and no token is added: each may have been revoked.
@@ -105,7 +123,9 @@ impl FirstUsers {
 
         let mut actions = Vec::new();
         let mut added = Vec::new();
-        for (user, FirstUser { role, token: hash }) in &self.0 {
+        for (user, FirstUser { role, token }) in &self.0 {
+            let Some(hash) = token else { continue };
+
             // A token that the history remembers and `access` lacks was revoked, and must stay so.
             let subject = audit_subject(hash);
             let is_valid = access.tokens.contains_key(hash);

@@ -395,6 +395,10 @@ pub const IN_FLIGHT_PARTS: usize = 8;
 pub const EXIT_PARTS: usize = 4;
 pub const OUTCOME_PARTS: usize = 4;
 
+/// One part in this many of the capacity is the room for imports and drills while the memory is full. It is
+/// half of the room for exits, of which it is a part.
+pub const OPERATOR_PARTS: usize = 2 * EXIT_PARTS;
+
 /// While the memory is full, a bot's exits can take as much of their headroom as is left free, and its state
 /// so many times as much.
 pub const STATE_ROOM_FACTOR: usize = 2;

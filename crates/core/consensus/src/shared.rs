@@ -120,6 +120,8 @@ pub(crate) struct Shared {
     pub(crate) scripts_flushed: AtomicU64,
     /// Users and their permissions, as applied here.
     pub(crate) access: watch::Sender<Arc<Access>>,
+    /// The keys with room of their own. Some users must not use the leases of the desk among them.
+    pub(crate) reserved_keys: watch::Sender<Arc<domain::ReservedKeys>>,
     /// Whether this node has first users, and no state that names it as a member yet. Until then `access`
     /// does not come from the log.
     is_joining: AtomicBool,
@@ -202,6 +204,7 @@ impl Shared {
             known: AtomicU64::new(0),
             scripts_flushed: AtomicU64::new(0),
             access: watch::Sender::new(Arc::new(options.first_users.provisional_access())),
+            reserved_keys: watch::Sender::default(),
             is_joining: AtomicBool::new(!options.first_users.is_empty()),
             leadership: watch::Sender::default(),
             as_leader: LeaderState::new(&environment),
@@ -275,6 +278,9 @@ impl Shared {
             return;
         }
 
+        if !Arc::ptr_eq(&self.reserved_keys.borrow(), state.keys().reserved()) {
+            self.reserved_keys.send_replace(state.keys().reserved().clone());
+        }
         let is_new = !Arc::ptr_eq(&self.access.borrow(), state.access());
         if is_new {
             self.access.send_replace(state.access().clone());

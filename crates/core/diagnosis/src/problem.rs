@@ -147,9 +147,19 @@ codes! {
         /// A listener beyond loopback also serves clients without TLS.
         /// * Next: Set `tls.mode = "required"`.
         TlsOptional => "tls_optional",
-        /// All databases together have 100,000 keys. New ones are refused, except the leases of the desk.
+        /// All databases together have 100,000 keys. New ones are refused, except elections and the leases of
+        /// the desk.
         /// * Next: Delete keys, and move caches to a Redis server.
         KeyStoreFull => "key_store_full",
+        /// Nobody has held an election for 30 s. At most 20 are listed.
+        /// * Next: Start a candidate. See docs/election.md#watch-the-election.
+        ElectionVacant => "election_vacant",
+        /// An election has lost five holders within five minutes. At most 20 are listed.
+        /// * Next: `tenure lease history`. See docs/election.md#watch-the-election.
+        ElectionFlapping => "election_flapping",
+        /// The nodes accept different passwords on the Redis port or at the Sentinel.
+        /// * Next: Give all nodes the same files, and send SIGHUP. See docs/election.md#rotate-the-password.
+        PasswordsDiffer => "passwords_differ",
         /// A node cannot read the URL of a receiver of notifications, keeps failing to deliver to it, or the
         /// receiver has not confirmed a message.
         /// * Next: `tenure notify test`. See docs/notifications.md#when-a-receiver-fails.

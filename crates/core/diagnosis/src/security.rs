@@ -1,4 +1,7 @@
-//! The problems of TLS: certificates that expire soon, and listeners that still serve clients without TLS.
+//! The problems of logins and TLS: certificates that expire soon, listeners that still serve clients without
+//! TLS, and passwords that differ between the nodes.
+
+use std::collections::BTreeMap;
 
 use wire::v1::{self, Problem, Severity};
 
@@ -30,6 +33,7 @@ pub(crate) fn problems(view: &v1::Diagnosis) -> Vec<Problem> {
     }
 
     problems.extend(view.nodes.iter().filter_map(optional_tls));
+    problems.extend(different_passwords(view));
     problems
 }
 
@@ -56,4 +60,20 @@ fn optional_tls(node: &v1::DiagnosedNode) -> Option<Problem> {
 
     let what = format!("{} also serves clients without TLS: {listeners}", name(node));
     Some(about(name(node), Code::TlsOptional.warning(what, "set tls.mode = \"required\" in its config file")))
+}
+
+/// Returns the problem of nodes with different passwords. Clients would only find out at a failover.
+fn different_passwords(view: &v1::Diagnosis) -> Option<Problem> {
+    let mut groups: BTreeMap<(u32, u32), Vec<&str>> = BTreeMap::new();
+    for node in view.nodes.iter().filter(|node| !node.removed) {
+        if let Some(v1::PasswordChecksums { redis, sentinel }) = node.passwords {
+            groups.entry((redis, sentinel)).or_default().push(name(node));
+        }
+    }
+
+    let mut names = Vec::from_iter(groups.values().map(|names| names.join(" and ")));
+    names.sort();
+    let what = format!("the Redis passwords of {} differ", names.join(" and those of "));
+    let next = "give all nodes the same password files, and reload them; `tenure setup install` does both";
+    (names.len() > 1).then(|| Code::PasswordsDiffer.warning(what, next))
 }

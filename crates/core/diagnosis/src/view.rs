@@ -142,6 +142,7 @@ fn node(survey: &Survey, member: v1::Member) -> v1::DiagnosedNode {
         ways: answer.ways.clone(),
         certificates: answer.certificates.clone(),
         optional_tls: answer.optional_tls.clone(),
+        passwords: answer.passwords,
         latent_faults: self_checks::confirmed(survey, answer),
     }
 }

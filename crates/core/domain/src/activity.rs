@@ -3,6 +3,7 @@
 //! It is recorded only on request. It is no part of the replicated state: no digest covers it, and no
 //! decision depends on it.
 
+use crate::elections::history::Grant;
 use crate::orders::command::{Authority, Cancel, OrderAction, OrderAnswer};
 use crate::orders::table::Row;
 use crate::orders::{ClientOrderId, Intent, OrderId, Reason, Status};
@@ -45,6 +46,8 @@ pub enum Activity {
         token: Option<Token>,
         current: Option<Token>,
     },
+    /// A grant of a named lease has begun, or has ended if it has its end.
+    Grant(LeaseName, Grant),
     /// The lease of a strategy has expired.
     LeaseExpired(Key),
     /// An act of an operator or of the cluster, such as the change of a switch or a circuit breaker.

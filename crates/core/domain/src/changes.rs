@@ -18,8 +18,8 @@ use crate::orders::OrderId;
 use crate::orders::table::Row;
 use crate::orders::tombstone::{StrategyKey, Tombstone, Watermark};
 use crate::{
-    Access, Entry, Image, Key, Reliability, RequestId, Script, SealedHistory, Serial, Sha1, StateKey,
-    StateSnapshot, StateValue, StrategyId, Tenure,
+    Access, Elections, Entry, Image, Key, Reliability, RequestId, Script, SealedHistory, Serial, Sha1,
+    StateKey, StateSnapshot, StateValue, StrategyId, Tenure,
 };
 
 /// Changed rows, with `None` for a removed one, and all parts of the state that have no rows.
@@ -43,6 +43,8 @@ pub struct Changes {
     pub access: Option<Arc<Access>>,
     /// Outages, backups and drills; `None` if they have not changed, or if there are none.
     pub reliability: Option<Arc<Reliability>>,
+    /// Elections and the history of leases; `None` if they have not changed.
+    pub elections: Option<Arc<Elections>>,
     pub orders: Vec<(OrderId, Option<Row>)>,
     /// Estimated memory of the largest removed order, which bounds its size in the copy.
     pub removed_order_bytes_max: usize,
@@ -96,6 +98,7 @@ impl Changes {
         let whole_parts = usize::from(self.configured.is_some())
             + usize::from(self.trading.is_some())
             + usize::from(self.access.is_some())
+            + usize::from(self.elections.as_ref().is_some_and(|elections| !elections.is_empty()))
             + self.reliability.as_ref().map_or(0, |reliability| 1 + usize::from(reliability.has_periods()));
         let trading_rows = orders.len() + tombstones.len() + self.watermarks.len() + whole_parts;
         let key_rows = keys.len() + self.lease_states.len() + scripts.len();
@@ -149,6 +152,7 @@ impl From<Image> for Changes {
             trading: Some(trading),
             access: Some(access),
             reliability: Some(take(&mut image.reliability)).filter(|records| !records.is_empty()),
+            elections: Some(take(&mut image.elections)),
             orders: orders.into_iter().map(|row| (row.id, Some(row))).collect(),
             removed_order_bytes_max: 0,
             tombstones: tombstones.into_iter().map(|(key, row)| (key, Some(row))).collect(),

@@ -16,6 +16,7 @@ use crate::SetCondition;
 use crate::bot::StateWrite;
 use std::sync::Arc;
 
+use crate::elections::ElectionAction;
 use crate::limits::VALUE_BYTES_MAX;
 use crate::orders::command::OrderAction;
 use crate::trading::command::TradingAction;
@@ -126,6 +127,9 @@ pub enum Action {
     /// Changes users, their rights and their access tokens.
     Access(Box<AccessAction>),
 
+    /// Declares or removes an election.
+    Election(Box<ElectionAction>),
+
     /// Records the members of a Raft membership entry. Each node creates this action itself when it applies
     /// that entry.
     Members { voters: Vec<NodeId>, learners: Vec<NodeId> },
@@ -225,6 +229,7 @@ impl Action {
             | Self::Trading(_)
             | Self::Bot(_)
             | Self::Access(_)
+            | Self::Election(_)
             | Self::Tick
             | Self::Members { .. }
             | Self::ReserveNode { .. }
@@ -377,7 +382,7 @@ impl Action {
     }
 
     /// Returns the write if the action changes the state of a lease.
-    pub(crate) fn state_write(&self) -> Option<&StateWrite> {
+    pub fn state_write(&self) -> Option<&StateWrite> {
         let Self::Bot(action) = self else { return None };
         let BotAction::WriteState(write) = &**action else { return None };
         Some(write)
@@ -445,6 +450,7 @@ impl Action {
             Self::Trading(action) => action.bytes(),
             Self::Bot(action) => action.bytes(),
             Self::Access(action) => action.bytes(),
+            Self::Election(action) => action.bytes(),
             Self::Tick
             | Self::FlushScripts
             | Self::Members { .. }

@@ -37,8 +37,9 @@ use crate::trading::reserve::Reserves;
 use crate::trading::scope::PositionKey;
 use crate::trading::switch::Switches;
 use crate::{
-    Access, AccountId, Digest, Entry, Epoch, FeatureLevel, Key, LogTime, Members, Reliability, RequestId,
-    Script, SealedHistory, Serial, StateKey, StateValue, StrategyId, Tenure, TermClock, Traces, VenueId,
+    Access, AccountId, Digest, Elections, Entry, Epoch, FeatureLevel, Key, LogTime, Members, Reliability,
+    RequestId, Script, SealedHistory, Serial, StateKey, StateValue, StrategyId, Tenure, TermClock, Traces,
+    VenueId,
 };
 
 /// An *image* is the complete contents of a `State` as flat data.
@@ -74,6 +75,7 @@ pub struct Image {
     pub lease_states: Vec<(StateKey, StateValue)>,
     pub access: Arc<Access>,
     pub reliability: Arc<Reliability>,
+    pub elections: Arc<Elections>,
 }
 
 /// Trading configuration, with the tag in all client order ids of this cluster.

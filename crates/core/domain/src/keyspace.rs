@@ -7,15 +7,15 @@
 //! Modules, in reading order: [`value`] (types), this file (keys of any type), [`expiry`], [`strings`],
 //! [`leases`], [`blocks`] (keys from before a recovery), [`alteration`] (changes of collections), [`hash`],
 //! [`list`], [`set`], [`sorted_set`] with their parts [`insertion_order_map`], [`index_range`] and [`score`],
-//! [`list_move`] (from one list to another), [`reads`], [`scan`] (listing keys in small steps), and
-//! [`storage`] (digest and snapshots).
+//! [`list_move`] (from one list to another), [`reads`], [`reserved`] (keys with room of their own), [`scan`]
+//! (listing keys in small steps), and [`storage`] (digest and snapshots).
 //!
 //! Invariants:
 //! * `due` has exactly the keys with an expiry, sorted by it.
 //! * `counts` equals a full count of the keys of each database.
-//! * `desk_lease_count` equals the number of `desk_leases` that exist.
-//! * No command takes the number of other keys above `KEYS_MAX`. It is higher only after a lease has left
-//!   the desk.
+//! * `reserved_count` equals the number of `reserved` keys that exist.
+//! * No command takes the number of other keys above `KEYS_MAX`. It is higher only after a key has lost its
+//!   reservation.
 //! * `scan_order` has exactly the existing keys.
 //! * Keys that are due at `now` have been removed: a read never finds an expired key.
 //! * The token of a key changes whenever the key appears or its value changes. Otherwise it changes only
@@ -35,6 +35,7 @@ pub mod list;
 mod list_move;
 pub mod options;
 mod reads;
+pub mod reserved;
 pub mod scan;
 pub mod score;
 pub mod set;
@@ -47,12 +48,14 @@ pub mod value;
 use crate::Key;
 use crate::Lease;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use planted::Bug;
 
 use crate::change_tracker::ChangeTracker;
 use crate::digest::{Hasher, Sum};
 use crate::events::{Events, KeyEvent};
+use crate::keyspace::reserved::ReservedKeys;
 use crate::keyspace::scan::ScanOrder;
 use crate::keyspace::value::Kind;
 use crate::limits::VALUE_BYTES_MAX;
@@ -144,13 +147,12 @@ pub struct Keyspace {
     touched: ChangeTracker<Key>,
     /// Keyspace notifications and published messages.
     events: Events,
-    /// Leases that the desk names. They do not count towards `KEYS_MAX`, so that no Redis client can lock a
-    /// bot out.
-    desk_leases: BTreeSet<Key>,
+    /// Shared with the edges, which keep some users from the desk's leases.
+    reserved: Arc<ReservedKeys>,
     /// Number of them that exist.
-    desk_lease_count: usize,
+    reserved_count: usize,
     /// Those of them that got another token or were removed since this was last emptied.
-    changed_desk_leases: BTreeSet<Key>,
+    changed_reserved: BTreeSet<Key>,
     /// Whether a transaction runs that has found room for all its keys.
     is_room_reserved: bool,
     /// Keys that expired since this state was made. Only reported; nothing is decided by it.
@@ -175,14 +177,14 @@ impl Keyspace {
         self.traces.get_or_insert_with(|| Traces::new(since));
     }
 
-    pub(crate) fn set_desk_leases(&mut self, leases: BTreeSet<Key>) {
-        self.desk_lease_count = leases.iter().filter(|key| self.entries.contains_key(key)).count();
-        self.desk_leases = leases;
+    pub(crate) fn reserve(&mut self, keys: ReservedKeys) {
+        self.reserved_count = keys.0.keys().filter(|key| self.entries.contains_key(key)).count();
+        self.reserved = Arc::new(keys);
     }
 
-    /// Returns the leases of the desk that got another token or were removed since the last call.
-    pub(crate) fn take_changed_desk_leases(&mut self) -> BTreeSet<Key> {
-        std::mem::take(&mut self.changed_desk_leases)
+    /// Returns the reserved keys that got another token or were removed since the last call.
+    pub(crate) fn take_changed_reserved(&mut self) -> BTreeSet<Key> {
+        std::mem::take(&mut self.changed_reserved)
     }
 
     /// Sets whether a transaction runs that has found room for all its keys.
@@ -202,10 +204,10 @@ impl Keyspace {
             self.scan_order.insert(&key);
         }
 
-        // A renewal keeps the token, and so is no change of a desk's lease.
-        if before.is_none_or(|before| before.token != entry.token) && self.desk_leases.contains(&key) {
-            self.changed_desk_leases.insert(key.clone());
-            self.desk_lease_count += usize::from(is_new);
+        // A renewal keeps the token, and so is no change of a lease.
+        if before.is_none_or(|before| before.token != entry.token) && self.reserved.contains(&key) {
+            self.changed_reserved.insert(key.clone());
+            self.reserved_count += usize::from(is_new);
         }
 
         self.touched.note(&key);
@@ -229,9 +231,9 @@ impl Keyspace {
     /// Removes a key without an event, and returns its entry.
     fn remove(&mut self, serial: Serial, key: &Key) -> Option<Entry> {
         let entry = self.take_out(key)?;
-        if self.desk_leases.contains(key) {
-            self.changed_desk_leases.insert(key.clone());
-            self.desk_lease_count -= 1;
+        if self.reserved.contains(key) {
+            self.changed_reserved.insert(key.clone());
+            self.reserved_count -= 1;
         }
         self.scan_order.remove(key);
         self.touched.note(key);
@@ -378,8 +380,8 @@ impl Keyspace {
             return Ok(Answer::Changed(true));
         }
 
-        // A renamed key passes on its place, but a lease of the desk has none.
-        let inherits_place = moves && !self.desk_leases.contains(from);
+        // A renamed key passes on its place, but a reserved one has none.
+        let inherits_place = moves && !self.reserved.contains(from);
         if !is_there && !inherits_place && !self.has_room_for([&to]) {
             return Err(Refusal::Full);
         }

@@ -20,6 +20,9 @@ use crate::limits::{
 };
 use crate::{LeaseName, LogTime, Refusal, Serial};
 
+/// Beginning of the holder's name while an operator replaces the state of a lease.
+pub const IMPORT_HOLDER: &str = "tenure lease state";
+
 /// Name of a value: its lease, and its key there.
 pub type StateKey = (LeaseName, Arc<str>);
 

@@ -264,6 +264,12 @@ pub const REMAINDERS: FeatureLevel = FeatureLevel(8);
 /// From this level on, the log has the commands of `tenure stop` and `tenure resume`.
 pub const SUSPENSIONS: FeatureLevel = FeatureLevel(8);
 
+/// From this level on, an operator can declare elections, and they and the desk's leases have a history.
+pub const ELECTIONS: FeatureLevel = FeatureLevel(8);
+
+/// From this level on, the role `client` exists.
+pub const CLIENT_ROLE: FeatureLevel = FeatureLevel(8);
+
 impl Default for FeatureLevel {
     fn default() -> Self {
         Self::UNRECORDED

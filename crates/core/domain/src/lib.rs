@@ -11,7 +11,8 @@
 //! * State: [`state`] (`apply`), [`deduplication`] (a command sent twice runs once), [`transaction`]
 //!   (guards), [`scratch`] (dry runs), [`membership`], [`tenures`] (history of leaders), `slab`
 //!   (copy-on-write).
-//! * Keys: [`keyspace`], with [`key`] and [`lease`]; [`scripts`] (loaded Redis scripts).
+//! * Keys: [`keyspace`], with [`key`] and [`lease`]; [`elections`] (declared leases and their holders);
+//!   [`scripts`] (loaded Redis scripts).
 //! * Trading: [`names`] and [`decimal`] are the vocabulary, [`orders`] and [`trading`] the records, and
 //!   [`desk`] has the rules that join them. [`lease_state`] and [`bot`] serve a standby that takes over.
 //! * Operation: [`access`] (users and their rights), [`reliability`] (outages, backups, drills), and
@@ -35,6 +36,7 @@ pub mod decimal;
 pub mod deduplication;
 pub mod desk;
 pub mod digest;
+pub mod elections;
 pub mod events;
 mod fingerprint;
 pub mod history;
@@ -76,6 +78,7 @@ pub use checkpoint::{Checkpoint, Integrity};
 pub use command::{Action, Command, IdempotencyKey, RequestId};
 pub use decimal::Decimal;
 pub use digest::Digest;
+pub use elections::Elections;
 pub use events::{Classes, Event, Interest, KeyEvent, Published};
 pub use fingerprint::Fingerprint;
 pub use history::{HistoryEvent, HistoryRecord, SealedHistory};
@@ -85,6 +88,7 @@ pub use keyspace::alteration::Alteration;
 pub use keyspace::hash::{Hash, HashChange};
 pub use keyspace::list::{List, ListChange, Side};
 pub use keyspace::options::{ExpireCondition, Expiry, SetCondition};
+pub use keyspace::reserved::ReservedKeys;
 pub use keyspace::scan::{SCAN_POSITION_MAX, scan_position};
 pub use keyspace::score::{Score, Scored};
 pub use keyspace::set::{Set, SetChange};

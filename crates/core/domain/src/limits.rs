@@ -2,6 +2,7 @@
 //! the same command on every node: limits from a node's own configuration would make the nodes diverge.
 
 mod access;
+mod elections;
 mod futures;
 mod journal;
 mod keys;
@@ -12,6 +13,7 @@ mod storage;
 mod trading;
 
 pub use access::*;
+pub use elections::*;
 pub use futures::*;
 pub use journal::*;
 pub use keys::*;

@@ -16,7 +16,7 @@ pub enum Refusal {
     Overload = 2,
     /// The command would exceed the maximum number of keys ([`limits::KEYS_MAX`](crate::limits::KEYS_MAX)) or
     /// the limits on scripts ([`limits::SCRIPTS_MAX`](crate::limits::SCRIPTS_MAX),
-    /// [`limits::SCRIPTS_BYTES_MAX`](crate::limits::SCRIPTS_BYTES_MAX)) or on silences.
+    /// [`limits::SCRIPTS_BYTES_MAX`](crate::limits::SCRIPTS_BYTES_MAX)) or on silences or elections.
     Full = 3,
     /// The value is not a 64-bit decimal integer.
     NotAnInteger = 4,

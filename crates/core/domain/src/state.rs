@@ -10,6 +10,7 @@
 //! others.
 
 mod dispatch;
+mod elections;
 mod parts;
 mod reads;
 mod size;
@@ -29,8 +30,8 @@ use crate::limits::HALT_PRECISION_MS;
 use crate::tenures::Tenures;
 use crate::trading::lease_loss::GrantEnd;
 use crate::{
-    Access, Action, Activity, Answer, Checkpoint, Command, Key, Lease, LogTime, Made, Members, Outcome,
-    Position, Refusal, Reliability, Scripts, level,
+    Access, Action, Activity, Answer, Checkpoint, Command, Elections, Key, Lease, LogTime, Made, Members,
+    Outcome, Position, Refusal, Reliability, Scripts, level,
 };
 
 /// State of the cluster.
@@ -58,6 +59,7 @@ pub struct State {
     /// Shared with the edges, which read it at each request.
     access: Tracked<Arc<Access>>,
     reliability: Tracked<Arc<Reliability>>,
+    elections: Tracked<Arc<Elections>>,
     /// Activity of the running command, if it is observed.
     activity: Option<Vec<Activity>>,
 }
@@ -171,7 +173,7 @@ impl State {
             self.keys.expire_key(self.clock.serial, &key);
             self.note_expiry(key);
         }
-        self.follow_desk_leases(at, GrantEnd::Expiry);
+        self.follow_leases(at, GrantEnd::Expiry);
 
         self.outcomes.remove_expired(self.clock.now);
         desk::apply::advance(&mut self.desk_mut(at));
@@ -187,15 +189,15 @@ impl State {
         }
     }
 
-    /// Runs an action under the present serial, and then updates the records that depend on the leases of the
-    /// desk. A refusal becomes an answer.
+    /// Runs an action under the present serial, and then updates the records that depend on named leases.
+    /// A refusal becomes an answer.
     fn run(&mut self, at: Position, action: Action) -> Answer {
         // The action is consumed below, so its details for a log line are taken first.
         let refusal = self.activity.as_ref().and_then(|_| Activity::refusal_of(&action));
         let is_failure = matches!(action, Action::Release { is_failure: true, .. });
 
         let answer = self.dispatch(at, action).unwrap_or_else(Answer::Refused);
-        self.follow_desk_leases(at, if is_failure { GrantEnd::Failure } else { GrantEnd::Ordinary });
+        self.follow_leases(at, if is_failure { GrantEnd::Failure } else { GrantEnd::Ordinary });
 
         if let Some((activity, refusal)) = self.activity.as_mut().zip(refusal) {
             activity.extend(refusal.completed_by(&answer));

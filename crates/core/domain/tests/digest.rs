@@ -127,6 +127,7 @@ fn image_without_trading() -> Image {
         now: LogTime::from_ms(50),
         term_clock: Some(term_clock(2, 51)),
         reliability: Arc::new(reliability_digest::example()),
+        elections: Default::default(),
         watermarks: Default::default(),
         keys: vec![
             (
@@ -538,6 +539,7 @@ fn no_field_is_forgotten(image: Image) {
         access,
         reliability: _,
         lease_states: _,
+        elections: _,
     } = image;
     let Access { users, tokens, enforced: _ } = &*access;
     for User { rights: Rights { role: _, leases: _, accounts: _ }, password: _, added: _ } in users.values() {

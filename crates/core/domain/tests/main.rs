@@ -37,6 +37,7 @@ mod desk_journal;
 mod desk_log;
 mod desk_properties;
 mod digest;
+mod elections;
 mod futures_digest;
 mod history;
 mod journal;

@@ -21,7 +21,7 @@ use crate::stored::stored_enum;
 use crate::{DecodeError, log};
 
 stored_enum! {
-    Role as UserRole { Viewer, Trader, Operator, Admin, Backup }
+    Role as UserRole { Viewer, Trader, Operator, Admin, Backup, Client }
 }
 
 /// Encodes a command.

@@ -23,7 +23,7 @@ use crate::record::{audit_of, report_digest};
 use crate::trading::action::trading_kind;
 use crate::trading::records::{mode_of, subject_of};
 use crate::trading::{balance, block, breaker, ledger, market, mass_cancel, position, protection};
-use crate::{DecodeError, access, bot, decisions, log};
+use crate::{DecodeError, access, bot, decisions, elections, log};
 
 impl From<&domain::Command> for log::Command {
     fn from(command: &domain::Command) -> Self {
@@ -167,6 +167,7 @@ impl From<&Action> for kind::Action {
             Action::RecordDecision { decision, audit } => {
                 Self::RecordDecision(decisions::command(decision, audit))
             }
+            Action::Election(action) => Self::ChangeElection(elections::command(action)),
             Action::Checkpoint => Self::Checkpoint(log::Checkpoint {}),
             Action::ReportDigest { node, checkpoint, digest } => {
                 Self::ReportDigest(report_digest(*node, *checkpoint, *digest))
@@ -373,6 +374,7 @@ impl TryFrom<kind::Action> for Action {
                 audit: audit.map(|audit| Box::new(audit.into())),
             },
             kind::Action::RecordDecision(command) => decisions::action_of(command)?,
+            kind::Action::ChangeElection(command) => elections::action_of(command)?,
             kind::Action::Checkpoint(log::Checkpoint {}) => Self::Checkpoint,
             kind::Action::ReportDigest(log::ReportDigest { node, checkpoint, digest }) => {
                 Self::ReportDigest {

@@ -31,7 +31,8 @@ use crate::key::{bytes_of, key_of, token_of, value_of};
 use crate::level::recorded;
 use crate::log::row::Row;
 use crate::long_rows::{
-    CompleteRow, LongDecoder, access_parts, configuration_parts, halts_parts, order_parts, trading_parts,
+    CompleteRow, LongDecoder, access_parts, configuration_parts, elections_parts, halts_parts, order_parts,
+    trading_parts,
 };
 use crate::order::row::{tombstone_of, tombstone_row, watermark_of, watermark_row};
 use crate::outcome::outcome_parts;
@@ -68,7 +69,9 @@ pub fn encode_state(image: &Image, digest: Digest) -> impl Iterator<Item = Bytes
     let access = Some(&*image.access).filter(|access| **access != Access::default());
     let access = access.into_iter().flat_map(access_parts);
     let stops = halts_parts(&image.reliability);
-    let long = configured.chain(trading).chain(orders).chain(access).chain(stops).map(Row::Long);
+    let elections = elections_parts(&image.elections);
+    let long =
+        configured.chain(trading).chain(orders).chain(access).chain(stops).chain(elections).map(Row::Long);
 
     let tombstones = image.tombstones.iter().map(|(key, row)| Row::Tombstone(tombstone_row(key, row)));
     let reliability = (!image.reliability.is_empty()).then(|| Row::Reliability((&*image.reliability).into()));
@@ -323,6 +326,7 @@ impl StateDecoder {
             CompleteRow::Trading(row) => self.image.trading = trading_of(*row)?,
             CompleteRow::Access(row) => self.image.access = Arc::new(row.try_into()?),
             CompleteRow::Stops(row) => self.image.reliability = Arc::new(row.try_into()?),
+            CompleteRow::Elections(row) => self.image.elections = Arc::new(row.try_into()?),
             CompleteRow::Order(row) => {
                 let order = Order::try_from(*row)?;
                 let last = self.image.orders.last().map(|order| order.id);

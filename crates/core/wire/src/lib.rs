@@ -18,6 +18,7 @@ mod bot_gaps;
 mod codec;
 mod command;
 mod decisions;
+mod elections;
 pub mod error;
 pub mod fingerprint;
 mod halts;

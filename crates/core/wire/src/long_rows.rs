@@ -1,5 +1,5 @@
 //! Long rows, split into parts of 60 KiB: the configuration, the trading records, the users, the stops of
-//! trading, and orders with many fills.
+//! trading, the elections, and orders with many fills.
 //!
 //! A state store limits the length of a value, and a snapshot that of a block. So long rows are split into
 //! parts, and joined when they are read. The decoder rejects parts that are missing, repeated or out of
@@ -8,7 +8,7 @@
 use bytes::{Bytes, BytesMut};
 use domain::image::{Configured, TradingRecords};
 use domain::orders::Order;
-use domain::{Access, Reliability};
+use domain::{Access, Elections, Reliability};
 use prost::Message;
 
 use crate::error::{decode_message, enum_of};
@@ -53,6 +53,12 @@ pub(crate) fn halts_parts(records: &Reliability) -> impl Iterator<Item = LongRow
     row.into_iter().flat_map(|row| split_into_parts(LongRowKind::Stops, 0, row))
 }
 
+/// Returns the parts of the row with the elections and the history of leases. There is no row without them.
+pub(crate) fn elections_parts(elections: &Elections) -> impl Iterator<Item = LongRow> + use<> {
+    let row = (!elections.is_empty()).then(|| log::ElectionsRow::from(elections).encode_to_vec());
+    row.into_iter().flat_map(|row| split_into_parts(LongRowKind::Elections, 0, row))
+}
+
 /// Splits an encoded row into parts of at most [`PART_BYTES`], numbered from 0. `id` is that of an order, and
 /// 0 for the other kinds.
 fn split_into_parts(kind: LongRowKind, id: u64, whole: Vec<u8>) -> impl Iterator<Item = LongRow> + use<> {
@@ -76,6 +82,7 @@ pub(crate) enum CompleteRow {
     Order(Box<log::OrderRow>),
     Access(log::AccessRow),
     Stops(log::StopsRow),
+    Elections(log::ElectionsRow),
 }
 
 /// Decoder that joins the parts of long rows.
@@ -140,6 +147,7 @@ fn decode_complete_row(kind: LongRowKind, id: u64, whole: &[u8]) -> Result<Compl
         LongRowKind::Trading => CompleteRow::Trading(Box::new(decode_message("TradingRow", whole)?)),
         LongRowKind::Access => CompleteRow::Access(decode_message("AccessRow", whole)?),
         LongRowKind::Stops => CompleteRow::Stops(decode_message("StopsRow", whole)?),
+        LongRowKind::Elections => CompleteRow::Elections(decode_message("ElectionsRow", whole)?),
         LongRowKind::Order => {
             let row: log::OrderRow = decode_message("OrderRow", whole)?;
             if row.id != id {

@@ -36,7 +36,7 @@ use crate::{DecodeError, level, log};
 /// | 5 | resolved orders, closed symbols and accounts, symbols and assets beyond ASCII, balances, adjustments, mass cancels, wall clocks, backups and drills | 0.3.0 |
 /// | 6 | `limit_exits`, `long_only`, `keep_stops`, releases after a failure, setting the day, options of orders, OCO lists, quote amounts of fills, fingerprints of requests, futures accounts, amendments, closing orders | 0.4.0 |
 /// | 7 | `protect_positions`, `stop_required`, delayed kill switches, readings of prices, counted rejections, conditions of reported orders, acknowledged lost stops, the state of leases, hand-overs, `price_protect`, expiries of orders, replaced account numbers, adoptions, client order ids of external orders, the role `backup`, issuers of access tokens | 0.5.0 |
-/// | 8 | comparisons, verifications and corrections of the journal, runs, assignments, idempotency keys of adjustments, stand-in stops, suspensions | 0.6.0 |
+/// | 8 | comparisons, verifications and corrections of the journal, runs, assignments, idempotency keys of adjustments, stand-in stops, suspensions, elections, the role `client` | 0.6.0 |
 ///
 /// A released format never changes: new kinds of entries get the next number.
 pub const FORMAT_VERSION: u32 = FeatureLevel::NEWEST.0;
@@ -235,10 +235,17 @@ fn is_trading_of_level_7(action: &TradingAction) -> bool {
 /// added.
 fn is_access_of_level_7(action: &AccessAction) -> bool {
     match action {
-        AccessAction::AddUser { rights, .. } => rights.role == Role::Backup,
-        AccessAction::ChangeRights { change, .. } => change.role == Some(Role::Backup),
         AccessAction::SetCredential { credential: Credential::Token { issuer, .. }, .. } => issuer.is_some(),
-        _ => false,
+        _ => role_of(action) == Some(Role::Backup),
+    }
+}
+
+/// Returns the role that a command gives a user.
+fn role_of(action: &AccessAction) -> Option<Role> {
+    match action {
+        AccessAction::AddUser { rights, .. } => Some(rights.role),
+        AccessAction::ChangeRights { change, .. } => change.role,
+        _ => None,
     }
 }
 
@@ -261,6 +268,8 @@ pub(crate) fn format_of(action: &Action) -> u32 {
 
         Action::Trading(trading) if is_trading_of_level_8(trading) => 8,
         Action::Order(order) if is_order_of_level_8(order) => 8,
+        Action::Access(access) if role_of(access) == Some(Role::Client) => 8,
+        Action::Election(_) => 8,
 
         Action::Order(order) if is_order_of_level_7(order) => 7,
         Action::Trading(trading) if is_trading_of_level_7(trading) => 7,

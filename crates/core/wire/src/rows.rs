@@ -13,7 +13,8 @@ use crate::image::{head, key_row, outcome_row, script_row};
 use crate::log;
 use crate::log::row::Row;
 use crate::long_rows::{
-    PARTS_MAX, access_parts, configuration_parts, halts_parts, order_parts, order_parts_max, trading_parts,
+    PARTS_MAX, access_parts, configuration_parts, elections_parts, halts_parts, order_parts, order_parts_max,
+    trading_parts,
 };
 use crate::order::row::{tombstone_row, watermark_row};
 
@@ -29,13 +30,14 @@ const TRADING: &str = "trading";
 const ORDERS: &str = "orders";
 const ACCESS: &str = "access";
 const STOPS: &str = "stops";
+const ELECTIONS: &str = "elections";
 const TOMBSTONES: &str = "tombstones";
 const RELIABILITY: &str = "reliability";
 const WATERMARKS: &str = "watermarks";
 const LEASE_STATES: &str = "lease states";
 
 /// Names of the tables, in the order of the rows of a snapshot.
-pub const TABLES: [&str; 16] = [
+pub const TABLES: [&str; 17] = [
     HEAD,
     KEYS,
     OUTCOMES,
@@ -48,6 +50,7 @@ pub const TABLES: [&str; 16] = [
     ORDERS,
     ACCESS,
     STOPS,
+    ELECTIONS,
     TOMBSTONES,
     RELIABILITY,
     WATERMARKS,
@@ -121,6 +124,10 @@ pub fn encode_changes(changes: &Changes, digest: Digest) -> impl Iterator<Item =
         .reliability
         .iter()
         .flat_map(move |records| long_row_writes(STOPS, 0, halts_parts(records), old_parts));
+    let elections = changes
+        .elections
+        .iter()
+        .flat_map(move |elections| long_row_writes(ELECTIONS, 0, elections_parts(elections), old_parts));
 
     let tombstones = changes.tombstones.iter().map(|(key, row)| {
         let row = row.as_ref().map(|row| Row::Tombstone(tombstone_row(key, row)));
@@ -153,6 +160,7 @@ pub fn encode_changes(changes: &Changes, digest: Digest) -> impl Iterator<Item =
         .chain(orders)
         .chain(access)
         .chain(stops)
+        .chain(elections)
         .chain(tombstones)
         .chain(reliability)
         .chain(watermarks)

@@ -16,7 +16,7 @@ use consensus::environment::Identity;
 use consensus::{Environment, Replica};
 use domain::access::{Subject, allows};
 use domain::{
-    Access, AccountId, Action, Audit, Denial, Permission, Rights, Role, Serial, TokenHash, UserName,
+    Access, Action, Audit, Denial, Key, Permission, ReservedKeys, Rights, Role, Serial, TokenHash, UserName,
 };
 use tokio::sync::watch;
 
@@ -24,21 +24,19 @@ use crate::limits::DENIED_NAME_BYTES_MAX;
 use crate::password::{BlockingSpawner, PasswordCheck, Passwords, Verdict};
 use crate::refusals::{Refusals, WouldBeRefused};
 use crate::token_uses::{TokenUse, TokenUses};
-use crate::{Caller, Endpoint, Login, Proof, table, token};
+use crate::{Caller, Endpoint, Login, Proof, ReadScope, table, token};
 
 /// Writes a record to the audit history in the background.
 type Recorder = Box<dyn Fn(Audit) + Send + Sync>;
 
 type WallClock = Box<dyn Fn() -> i64 + Send + Sync>;
 
-/// Name of the user of the password in a node's configuration file.
-pub const DEFAULT_USER: &str = "default";
-
 #[derive(Clone)]
 pub struct Gate(Arc<Inner>);
 
 struct Inner {
     access: watch::Receiver<Arc<Access>>,
+    reserved_keys: watch::Receiver<Arc<ReservedKeys>>,
     wall_ms: WallClock,
     passwords: Passwords,
     refusals: Refusals,
@@ -90,14 +88,6 @@ impl fmt::Display for Refused {
     }
 }
 
-/// Leases and accounts that a caller may see.
-#[derive(Clone, Debug)]
-pub enum ReadScope {
-    Everything,
-    Limited(Arc<Access>, UserName),
-    Nothing,
-}
-
 impl fmt::Debug for Gate {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Gate").field("enforced", &self.is_enforced()).finish_non_exhaustive()
@@ -123,7 +113,15 @@ impl Gate {
     pub fn fixed(access: Access, open: BTreeSet<Endpoint>) -> Self {
         let spawn_blocking: BlockingSpawner = Arc::new(|work| work());
         let access = watch::channel(Arc::new(access)).1;
-        Self::with_parts(access, Box::new(|| 0), [0; 32], spawn_blocking, Box::new(drop), open)
+        Self::with_parts(
+            access,
+            watch::channel(Arc::default()).1,
+            Box::new(|| 0),
+            [0; 32],
+            spawn_blocking,
+            Box::new(drop),
+            open,
+        )
     }
 
     /// Creates the gate of a node. The endpoints that are not `open` need a login.
@@ -148,6 +146,7 @@ impl Gate {
         let clock = environment.clock.clone();
         Self::with_parts(
             replica.access(),
+            replica.reserved_keys(),
             Box::new(move || clock.wall_ms()),
             key,
             spawn_blocking,
@@ -158,6 +157,7 @@ impl Gate {
 
     fn with_parts(
         access: watch::Receiver<Arc<Access>>,
+        reserved_keys: watch::Receiver<Arc<ReservedKeys>>,
         wall_ms: WallClock,
         key: [u8; 32],
         spawn_blocking: BlockingSpawner,
@@ -167,7 +167,16 @@ impl Gate {
         let passwords = Passwords::new(key, spawn_blocking);
         let refusals = Refusals::default();
         let token_uses = TokenUses::default();
-        Self(Arc::new(Inner { access, wall_ms, passwords, refusals, token_uses, record, open }))
+        Self(Arc::new(Inner {
+            access,
+            reserved_keys,
+            wall_ms,
+            passwords,
+            refusals,
+            token_uses,
+            record,
+            open,
+        }))
     }
 
     /// Returns the users and their rights, as this node has applied them.
@@ -254,6 +263,15 @@ impl Gate {
             Err(refused) => return Err(refused),
         };
 
+        // Only the role `client` depends on the desk, so the others are spared the lookup.
+        let is_of_desk = |name: &[u8]| self.0.reserved_keys.borrow().is_desk_lease(&Key::new(0, name));
+        let subject = match subject {
+            Subject::Lease(name) if rights.role == Role::Client && is_of_desk(name) => {
+                Subject::DeskLease(name)
+            }
+            other => other,
+        };
+
         // `admit` has checked the role. Every role may connect, so only the subject can be denied here.
         let decided = allows(rights, Permission::Connect, subject).map_err(Refused::Denied);
 
@@ -270,6 +288,9 @@ impl Gate {
         }
         match self.rights(&access, caller) {
             Ok(rights) if rights.covers_all_leases() && rights.covers_all_accounts() => ReadScope::Everything,
+            Ok(Rights { role: Role::Client, .. }) => {
+                ReadScope::BesideDesk(self.0.reserved_keys.borrow().clone())
+            }
             Ok(_) => match &caller.login {
                 Some(login) => ReadScope::Limited(access.clone(), login.user.clone()),
                 None => ReadScope::Nothing,
@@ -360,7 +381,7 @@ fn denied_act(caller: &Caller, subject: Subject<'_>) -> String {
     let request = &caller.request;
     match subject {
         Subject::Cluster => request.to_string(),
-        Subject::Lease(name) => {
+        Subject::Lease(name) | Subject::DeskLease(name) => {
             // A key of the Redis port can be longer than a text of the audit history.
             let name = &name[..name.len().min(DENIED_NAME_BYTES_MAX)];
             format!("{request} lease {}", String::from_utf8_lossy(name))
@@ -442,40 +463,9 @@ impl Gate {
     }
 }
 
-impl ReadScope {
-    pub fn is_everything(&self) -> bool {
-        matches!(self, Self::Everything)
-    }
-
-    /// Returns the rights of the caller, or `None` if it may see everything or nothing.
-    pub fn rights(&self) -> Option<&Rights> {
-        match self {
-            Self::Limited(access, user) => access.users.get(user).map(|user| &user.rights),
-            Self::Everything | Self::Nothing => None,
-        }
-    }
-
-    /// Whether the caller may see a lease or key of this name.
-    pub fn has_lease(&self, name: &[u8]) -> bool {
-        self.is_everything() || self.rights().is_some_and(|rights| rights.covers_lease(name))
-    }
-
-    pub fn has_account(&self, account: &AccountId) -> bool {
-        self.is_everything() || self.rights().is_some_and(|rights| rights.covers_account(account))
-    }
-
-    pub fn has_all_accounts(&self) -> bool {
-        self.is_everything() || self.rights().is_some_and(Rights::covers_all_accounts)
-    }
-
-    pub fn has_all_leases(&self) -> bool {
-        self.is_everything() || self.rights().is_some_and(Rights::covers_all_leases)
-    }
-}
-
 #[cfg(test)]
 mod tests {
-    use domain::{AccessToken, LeasePrefix, Role, User};
+    use domain::{AccessToken, AccountId, LeasePrefix, Role, User};
     use parking_lot::Mutex;
 
     use super::*;
@@ -499,7 +489,15 @@ mod tests {
         let written = records.clone();
         let record = Box::new(move |audit| written.lock().push(audit));
         let open = [Endpoint::Livez].into();
-        let gate = Gate::with_parts(watched, Box::new(|| 99), [0; 32], Arc::new(|work| work()), record, open);
+        let gate = Gate::with_parts(
+            watched,
+            watch::channel(Arc::default()).1,
+            Box::new(|| 99),
+            [0; 32],
+            Arc::new(|work| work()),
+            record,
+            open,
+        );
         Fixture { gate, access, records }
     }
 

@@ -6,8 +6,8 @@
 //! refused are counted.
 //!
 //! In reading order: [`table`] (the permission of each request), [`endpoint`] (health checks and metrics),
-//! [`caller`] (who sent it), [`gate`] (may it pass), [`password`], [`token`], [`token_uses`], [`refusals`]
-//! (the dry run, and audit records of denials), [`limits`].
+//! [`caller`] (who sent it), [`gate`] (may it pass), [`read_scope`], [`password`], [`token`], [`token_uses`],
+//! [`refusals`] (the dry run, and audit records of denials), [`limits`].
 //!
 //! Architecture invariant: a secret is hashed where it arrives, and is never stored, logged or part of a
 //! `Debug` text.
@@ -17,6 +17,7 @@ pub mod endpoint;
 pub mod gate;
 pub mod limits;
 pub mod password;
+pub mod read_scope;
 pub mod refusals;
 pub mod table;
 pub mod token;
@@ -24,8 +25,9 @@ pub mod token_uses;
 
 pub use caller::{Caller, Login, Proof};
 pub use endpoint::Endpoint;
-pub use gate::{Gate, ReadScope, Refused};
+pub use gate::{Gate, Refused};
 pub use password::{PasswordCheck, Verdict, Verification};
+pub use read_scope::ReadScope;
 pub use refusals::WouldBeRefused;
 pub use table::permission;
 pub use token_uses::TokenUse;

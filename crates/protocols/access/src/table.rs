@@ -59,11 +59,13 @@ pub fn permission(method: Method) -> Permission {
         Method::BackupRestore => Administer,
 
         Method::LeaseGet | Method::LeaseList | Method::LeaseWatch => Read,
+        Method::LeaseListElections | Method::LeaseListGrants => Read,
         Method::LeaseAcquire | Method::LeaseRenew | Method::LeaseRelease => HoldLease,
         Method::LeaseStandBy => Trade,
         // The state of a bot can reveal its strategy, so even reading it takes the permission to trade.
         Method::LeaseReadState | Method::LeaseWriteState | Method::LeaseReportHolder => Trade,
         Method::LeaseHandOver => Operate,
+        Method::LeaseSetElection => Administer,
 
         Method::OrderGet | Method::OrderList | Method::OrderWatch => Read,
         Method::OrderSubmit

@@ -1,5 +1,5 @@
-//! `tenure.v1.LeaseService`: acquires, renews, releases, reads, lists and watches leases. Their state and
-//! hand-overs have modules of their own.
+//! `tenure.v1.LeaseService`: acquires, renews, releases, reads, lists and watches leases. Their state,
+//! hand-overs and elections have modules of their own.
 //!
 //! It serves gRPC, and the HTTP API in the same process. `Acquire` of a lease that is held is no error:
 //! `acquired` is false. `Renew` and `Release` of a lost lease are refused as `EXPIRED`, `FENCED` or
@@ -23,7 +23,7 @@ use crate::page::page;
 use crate::progress::Progress;
 use crate::refusal::{Reason, from_read, from_refusal, status_of_repeated};
 use crate::write_id::WriteId;
-use crate::{hand_over, lease_state, standby};
+use crate::{election, hand_over, lease_state, standby};
 
 /// Leases are the keys of database 0.
 pub(crate) const DATABASE: u8 = 0;
@@ -359,6 +359,28 @@ impl LeaseService for Leases {
     ) -> Result<Response<v1::HandOverResponse>, Status> {
         let id = WriteId::of(Method::LeaseHandOver, &request);
         hand_over::ask(&self.replica, &id, request.into_inner(), (self.wall_ms)()).await.map(Response::new)
+    }
+
+    async fn set_election(
+        &self,
+        request: Request<v1::SetElectionRequest>,
+    ) -> Result<Response<v1::SetElectionResponse>, Status> {
+        let id = WriteId::of(Method::LeaseSetElection, &request);
+        election::set(&self.replica, &id, request.into_inner(), (self.wall_ms)()).await.map(Response::new)
+    }
+
+    async fn list_elections(
+        &self,
+        _: Request<v1::ListElectionsRequest>,
+    ) -> Result<Response<v1::ListElectionsResponse>, Status> {
+        election::list(&self.replica).await.map(Response::new)
+    }
+
+    async fn list_grants(
+        &self,
+        request: Request<v1::ListGrantsRequest>,
+    ) -> Result<Response<v1::ListGrantsResponse>, Status> {
+        election::history(&self.replica, &request.get_ref().name).await.map(Response::new)
     }
 
     async fn list(&self, request: Request<v1::ListRequest>) -> Result<Response<v1::ListResponse>, Status> {

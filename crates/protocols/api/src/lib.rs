@@ -15,6 +15,7 @@ mod call;
 pub mod cluster;
 pub mod config;
 mod connection;
+mod election;
 mod faults;
 mod hand_over;
 mod health;

@@ -65,6 +65,12 @@ export const login = () => get("api/v1/access", {}, MEDIUM_POLL_MS);
 /** @returns {Answer<{configuration: Desk}>} */
 export const desk = () => get("api/v1/config", {}, SLOW_POLL_MS);
 
+/** Returns whether the cluster is known to serve only leases. The console then speaks of no trading. */
+export function hasNoDesk() {
+  const venues = Object.keys(desk().body?.configuration?.venues ?? {});
+  return cluster().body?.verdicts.length === 0 && venues.length === 0;
+}
+
 /** Returns the name of the cluster for people: the one in the node's config file, or else the start of its id. */
 export function clusterName() {
   const { body } = cluster();

@@ -4,7 +4,7 @@
 /** @import {Child} from "./dom.js" */
 /** @import {Availability, Cluster, Obstacle} from "./types.js" */
 
-import { NO_ANSWER, get, isStale, redraw } from "./api.js";
+import { NO_ANSWER, get, hasNoDesk, isStale, redraw } from "./api.js";
 import { unconfirmed } from "./dialog.js";
 import { h } from "./dom.js";
 import { age, counted, printable } from "./format.js";
@@ -48,8 +48,9 @@ function lostQuorum(state) {
   const { body } = get("api/v1/availability");
   const since = body?.unknown.find(({ cause }) => cause === "unconfirmed")?.at;
   const known = since ? `as of its last log entry, ${age(Date.parse(since))} ago` : "which may be outdated";
-  const details = `No lease can be renewed and no order is accepted. This is what the node knows, ${known}. `;
-  return banner("bad", "Trading is stopped: no quorum.", details, others(state));
+  const [title, orders] = hasNoDesk() ? ["Leases are down", ""] : ["Trading is stopped", " and no order is accepted"];
+  const details = `No lease can be renewed${orders}. This is what the node knows, ${known}. `;
+  return banner("bad", `${title}: no quorum.`, details, others(state));
 }
 
 /**

@@ -6,13 +6,14 @@
 
 import { engageKillSwitch } from "./actions.js";
 import { exactSwitch } from "./amounts.js";
-import { cluster, desk, isStale, logIn, login, mayOperate, token } from "./api.js";
+import { cluster, desk, hasNoDesk, isStale, logIn, login, mayOperate, token } from "./api.js";
 import { banners } from "./banners.js";
 import { h } from "./dom.js";
 import { counted } from "./format.js";
 import { address, badge, label } from "./parts.js";
 
 const TABS = ["overview", "orders", "positions", "statement", "leases", "history"];
+const TABS_WITHOUT_DESK = ["overview", "leases", "history"];
 
 /**
  * Returns the page for a view. Without `isLoggedIn` it has nothing of the cluster.
@@ -27,11 +28,12 @@ export function frame(tab, view, isLoggedIn) {
   // The dialog of the kill switch lists the scopes of the desk, and amounts take their assets from it.
   desk();
   const link = (/** @type {string} */ name) => h("a", { href: `#/${name}`, "aria-current": name === tab && "page" }, name);
-  const stop = mayOperate() && h("button.danger", { "data-key": "stop", type: "button", onclick: engageKillSwitch }, "Kill switch");
+  const tabs = hasNoDesk() ? TABS_WITHOUT_DESK : TABS;
+  const stop = mayOperate() && !hasNoDesk() && h("button.danger", { "data-key": "stop", type: "button", onclick: engageKillSwitch }, "Kill switch");
   const name = h("div.cluster", {}, state.body?.cluster_name && label(state.body.cluster_name));
-  const header = h("header.top", {}, brand, name, h("nav", { "aria-label": "Views" }, TABS.map(link)), summary(state), account(), stop);
+  const header = h("header.top", {}, brand, name, h("nav", { "aria-label": "Views" }, tabs.map(link)), summary(state), account(), stop);
   const isCurrent = !isStale(state) && state.body?.quorum;
-  const footer = h("footer.bottom", {}, "Times are in UTC.", exactSwitch());
+  const footer = h("footer.bottom", {}, "Times are in UTC.", !hasNoDesk() && exactSwitch());
   return h("div", {}, h(isCurrent ? "div" : "div.stale", {}, header, h("main", {}, banners(state), view, footer)));
 }
 

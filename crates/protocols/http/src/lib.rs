@@ -28,6 +28,7 @@ mod backup;
 mod browser;
 mod cluster;
 mod config;
+mod election;
 mod enforcement;
 mod events;
 mod health;

@@ -27,8 +27,8 @@ use crate::routes::{Routes, Row, get, post, probe, put};
 use crate::server::Options;
 use crate::services::{Services, Shared};
 use crate::{
-    account, audit, backup, config, enforcement, health, journal, leadership, lease, lease_state, metrics,
-    order, pages, status, switch, token, upgrade, user, venue,
+    account, audit, backup, config, election, enforcement, health, journal, leadership, lease, lease_state,
+    metrics, order, pages, status, switch, token, upgrade, user, venue,
 };
 
 pub(crate) fn router(replica: Replica, services: Services, options: Options) -> Router {
@@ -99,6 +99,14 @@ pub(crate) fn table() -> Routes {
         .describe("Changes these values, under the token of the present grant")
         .route("/api/v1/leases/{name}/watch", get(Method::LeaseWatch, lease::watch))
         .describe("Streams a lease: its present state, then each change of holder or token")
+        .route("/api/v1/leases/{name}/history", get(Method::LeaseListGrants, election::history))
+        .describe("Returns the last holders of an election or of a strategy's lease, the oldest first")
+        .route("/api/v1/elections", get(Method::LeaseListElections, election::list))
+        .describe("Returns the keys that are declared as elections")
+        .route("/api/v1/elections/{name}/add", post(Method::LeaseSetElection, election::add))
+        .describe("Declares a key as an election, or replaces its counter; needs a reason")
+        .route("/api/v1/elections/{name}/remove", post(Method::LeaseSetElection, election::remove))
+        .describe("Makes an election a plain key again; needs a reason")
         .section("Orders")
         .route("/api/v1/orders", get(Method::OrderList, order::list))
         .describe("Returns a page of orders, the newest first")

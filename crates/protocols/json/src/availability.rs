@@ -5,6 +5,7 @@ use utoipa::ToSchema;
 use wire::v1;
 
 use crate::convert::{list, lower_case, rfc3339};
+use crate::election::ElectionAvailability;
 use crate::record::record;
 
 /// The availability of leases in a period. `up_ms`, `downtime_ms` and `unknown_ms` add up to its length.
@@ -36,6 +37,7 @@ pub struct Availability {
     uncertain_ms: u64,
     lost: LostRecords,
     verification: Vec<VerificationDelays>,
+    elections: Vec<ElectionAvailability>,
 }
 
 record! {
@@ -233,6 +235,7 @@ impl From<v1::AvailabilityResponse> for Availability {
             outages: list(reply.outages),
             unknown: list(reply.unknown),
             quorum: reply.quorum,
+            elections: list(reply.elections),
             jobs: list(reply.jobs),
             trading: list(reply.trading),
             strategies: list(reply.strategies),

@@ -2,7 +2,7 @@
 //! Each type converts from or to its gRPC message, and derives its part of the OpenAPI document.
 //!
 //! In reading order:
-//! * leases and orders: [`lease`], [`order`], [`order_request`], [`account`], [`overview`];
+//! * leases and orders: [`lease`], [`election`], [`order`], [`order_request`], [`account`], [`overview`];
 //! * the desk: [`desk`] (the file), [`config`], [`switch`], [`venue`], [`trading`];
 //! * the cluster: [`diagnosis`](mod@crate::diagnosis), [`node`], [`status`], [`leadership`], [`member`],
 //!   [`upgrade`], [`availability`], [`backup`], [`notification`], [`safeguard`];
@@ -24,6 +24,7 @@ pub mod config;
 mod convert;
 pub mod desk;
 pub mod diagnosis;
+pub mod election;
 pub mod enforcement;
 pub mod error;
 pub mod journal;

@@ -170,6 +170,7 @@ impl From<v1::StatusResponse> for NodeView {
             short_outages: _,
             stream_drops: _,
             safeguards: _,
+            passwords: _,
         } = status;
         Self {
             node: node.unwrap_or_default().into(),

@@ -69,6 +69,7 @@ pub enum Role {
     Operator,
     Admin,
     Backup,
+    Client,
 }
 
 text::any_case!(Role);
@@ -81,6 +82,7 @@ impl From<Role> for v1::UserRole {
             Role::Operator => Self::Operator,
             Role::Admin => Self::Admin,
             Role::Backup => Self::Backup,
+            Role::Client => Self::Client,
         }
     }
 }

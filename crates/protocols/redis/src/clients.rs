@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, AtomicU8, AtomicU64, AtomicUsize, Ordering::Relaxed};
 
 use access::Login;
-use access::gate::DEFAULT_USER;
 use client_memory::{Budget, Share};
+use domain::access::DEFAULT_USER;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 

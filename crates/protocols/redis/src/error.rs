@@ -143,6 +143,11 @@ pub enum Error {
     #[error("NOAUTH Authentication required.")]
     AuthenticationRequired,
     #[error(
+        "NOAUTH Authentication required. The password is right, but its user does not exist; an admin adds it \
+         with: tenure user add default --role client"
+    )]
+    NoDefaultUser,
+    #[error(
         "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> \
          option can be used to authenticate the client and select the RESP protocol version at the same time"
     )]

@@ -6,7 +6,7 @@
 use access::Gate;
 use client_memory::Budget;
 
-use crate::limits;
+use crate::{Passwords, limits};
 
 /// Purpose of a listener.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -21,8 +21,8 @@ pub enum Purpose {
 #[derive(Clone, Debug)]
 pub struct Options {
     pub purpose: Purpose,
-    /// Password, like Redis's `requirepass`. Without it every client is the default user.
-    pub password: Option<String>,
+    /// Like Redis's `requirepass`. Without one every client is the default user.
+    pub passwords: Passwords,
     /// Users and their rights, of this node's cluster. A Sentinel has none.
     pub gate: Gate,
     /// The node's memory for the clients of all its ports.
@@ -53,7 +53,7 @@ impl Default for Options {
     fn default() -> Self {
         Self {
             purpose: Purpose::Keys,
-            password: None,
+            passwords: Passwords::default(),
             gate: Gate::default(),
             client_memory: Budget::default(),
             allow_flush: false,

@@ -246,7 +246,10 @@ mod tests {
 
     #[test]
     fn strangers_are_not_counted() {
-        let mut bench = Bench::new(Options { password: Some("secret".into()), ..Options::default() });
+        let mut bench = Bench::new(Options {
+            passwords: crate::Passwords::new(vec!["secret".into()]),
+            ..Options::default()
+        });
         bench.say("XADD x * a 1");
         assert_eq!(counted(&bench), [""; 0]);
     }

@@ -6,9 +6,9 @@
 //! A lease is a key, so that crate calls every key a lease. A user's prefixes for keys apply to channels too.
 //! The *virtual* keys under `tenure:` are read-only, and report on the cluster.
 
-use access::gate::DEFAULT_USER;
-use access::{Caller, Login, ReadScope, Refused};
+use access::{Caller, Login, Proof, ReadScope, Refused};
 use bytes::Bytes;
+use domain::access::DEFAULT_USER;
 use domain::access::Subject;
 use domain::{AccountId, Permission, Published};
 
@@ -184,7 +184,9 @@ fn account_in(name: &[u8]) -> Option<AccountId> {
 }
 
 fn error(caller: &Caller, refused: Refused) -> Error {
+    let has_node_password = matches!(caller.login, Some(Login { proof: Proof::NodePassword, .. }));
     match refused {
+        Refused::LoginEnded if has_node_password => Error::NoDefaultUser,
         Refused::LoginRequired | Refused::LoginEnded | Refused::NotJoined => Error::AuthenticationRequired,
         Refused::Denied(_) => Error::NoCommandPermission {
             user: caller.login.as_ref().map(|login| login.user.to_string()).unwrap_or_default(),

@@ -102,7 +102,7 @@ impl Session {
             client,
             protocol: Protocol::default(),
             database: 0,
-            authenticated: node.options.password.is_none(),
+            authenticated: !node.options.passwords.are_required(),
             login: None,
             certificate: None,
             verdict: None,

@@ -27,6 +27,7 @@ mod notifications;
 mod otlp;
 mod outbound;
 mod outbox;
+mod passwords;
 mod peer_reports;
 pub mod preflight;
 mod relay;
@@ -52,10 +53,11 @@ use self::descriptors::ConnectionLimits;
 use self::disk_space::DiskSpace;
 use self::listeners::Sockets;
 pub use self::local_socket::NAME as LOCAL_SOCKET;
+use self::passwords::NodePasswords;
 use self::peer_reports::PeerReports;
 use self::security::Security;
 use self::self_checks::SelfChecks;
-use self::servers::{Passwords, Servers};
+use self::servers::Servers;
 use self::systemd::Recovering;
 use self::this_node::Health;
 
@@ -110,7 +112,7 @@ async fn serve(config: Config, file: &Path) -> Result<()> {
     let limits = ConnectionLimits::allowed()?;
     // Bind first: a port that is in use must be reported before the log is opened.
     let sockets = Sockets::bind(&config)?;
-    let passwords = Passwords::read(&config).map_err(misconfigured)?;
+    let passwords = NodePasswords::read(&config).map_err(misconfigured)?;
     let security = Security::open(&config).map_err(misconfigured_certificates)?;
 
     let recovering = Recovering::begin()?;
@@ -168,7 +170,7 @@ async fn reload(file: &Path, servers: &Servers) -> Result<()> {
     logging::set(config.node.log.as_deref());
     tracing::info!(
         filter = config.node.log,
-        "reloaded node.log; new venues, accounts, API keys and certificates take effect if they are right"
+        "reloaded node.log; new venues, accounts, API keys, passwords and certificates take effect if they are right"
     );
     Ok(())
 }

@@ -26,7 +26,7 @@ use super::listeners::{Listeners, start_runtime};
 use super::local_socket;
 use super::this_node::{Health, ThisNode};
 use crate::admission::Admission;
-use crate::config::{Config, ConfigError, Listener};
+use crate::config::{Config, Listener};
 use crate::descriptors::ConnectionLimits;
 use crate::exchanges::Exchanges;
 use crate::incoming::Incoming;
@@ -34,6 +34,7 @@ use crate::inspector::Inspector;
 use crate::metrics::{Metrics, OrderSteps, Problems, QuorumWatch, RespMetrics, process_usage};
 use crate::notifications::Notifications;
 use crate::otlp::Exporters;
+use crate::passwords::NodePasswords;
 use crate::security::Security;
 use crate::{host, memory_limit, token_uses};
 
@@ -45,18 +46,6 @@ const STOP_GRACE: Duration = Duration::from_secs(5);
 /// `deploy/tenure.service`).
 const STOP_TIMEOUT: Duration = Duration::from_secs(25);
 
-/// Passwords of the Redis protocol. None: clients need no password.
-pub(crate) struct Passwords {
-    redis: Option<String>,
-    sentinel: Option<String>,
-}
-
-impl Passwords {
-    pub(crate) fn read(config: &Config) -> Result<Self, ConfigError> {
-        Ok(Self { redis: config.redis_password()?, sentinel: config.sentinel_password()? })
-    }
-}
-
 /// All servers of a running node.
 pub(crate) struct Servers {
     replica: Replica,
@@ -65,6 +54,7 @@ pub(crate) struct Servers {
     api_keys: Keys,
     exporters: Exporters,
     notifications: Arc<Notifications>,
+    passwords: NodePasswords,
     redis: redis::Server<Replica>,
     sentinel: redis::Server<Replica>,
     /// Futures that complete when the servers for clients have stopped.
@@ -80,7 +70,7 @@ impl Servers {
         config: &Config,
         replica: Replica,
         listeners: Listeners,
-        passwords: Passwords,
+        passwords: NodePasswords,
         limits: ConnectionLimits,
         security: &Security,
         health: Health,
@@ -126,7 +116,7 @@ impl Servers {
         token_uses::keep(gate.clone(), RealDisk::shared(&config.node.data))?;
         let client_memory = Budget::of_node(memory_limit::of_node(config));
         let [for_redis, for_sentinel] =
-            redis_options(config, passwords, limits, gate.clone(), &client_memory);
+            redis_options(config, passwords.clone(), limits, gate.clone(), &client_memory);
         let runtime = &listeners.redis_runtime;
         let redis_clients = incoming(Listener::Redis, listeners.redis);
         let (redis, redis_served) = serve_redis(for_redis, redis_clients, &replica, runtime);
@@ -147,6 +137,7 @@ impl Servers {
             health,
             redis: redis.metrics(),
             gate: gate.clone(),
+            passwords: passwords.clone(),
             is_set_up: config.access.is_from_set_up(),
         });
         notifications.start(api::cluster::Cluster::new(replica.clone(), wall_ms.clone(), local.clone()));
@@ -215,6 +206,7 @@ impl Servers {
             api_keys,
             exporters,
             notifications,
+            passwords,
             redis,
             sentinel,
             clients_served: vec![ended(api), ended(local_api), ended(http), redis_served, sentinel_served],
@@ -230,9 +222,15 @@ impl Servers {
         self.notifications.reload(config);
 
         // Reading keys and the machine's CAs must not delay Raft, which runs on this thread.
-        let exchanges = self.exchanges.clone();
+        let (exchanges, passwords) = (self.exchanges.clone(), self.passwords.clone());
         let reloaded = config.clone();
-        let new_keys = spawn_blocking(move || exchanges.reload(&reloaded)).await??;
+        let read_files = move || {
+            if let Err(error) = passwords.reload(&reloaded) {
+                tracing::error!(%error, "the passwords cannot be read; the old ones stay");
+            }
+            exchanges.reload(&reloaded)
+        };
+        let new_keys = spawn_blocking(read_files).await??;
 
         self.controller.add_accounts(self.exchanges.accounts());
         self.api_keys.offer(new_keys);
@@ -296,7 +294,7 @@ fn ended<T: Send + 'static>(task: tokio::task::JoinHandle<T>) -> BoxFuture<'stat
 /// Returns the options of the Redis listener and of the Sentinel listener.
 fn redis_options(
     config: &Config,
-    passwords: Passwords,
+    passwords: NodePasswords,
     limits: ConnectionLimits,
     gate: Gate,
     client_memory: &Budget,
@@ -304,7 +302,7 @@ fn redis_options(
     // Redis reports a run id of 40 hexadecimal digits, new at each start.
     let run_id = format!("{:040x}", rand::random::<u128>());
     let keys = redis::Options {
-        password: passwords.redis,
+        passwords: passwords.redis,
         gate,
         client_memory: client_memory.clone(),
         allow_flush: config.redis.allow_flush,
@@ -316,7 +314,7 @@ fn redis_options(
     };
     let sentinel = redis::Options {
         purpose: redis::Purpose::Sentinel { master: config.sentinel.master.clone() },
-        password: passwords.sentinel,
+        passwords: passwords.sentinel,
         client_memory: client_memory.clone(),
         connections_max: limits.of(Listener::Sentinel),
         port: port(config, Listener::Sentinel),

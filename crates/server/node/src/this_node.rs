@@ -19,6 +19,7 @@ use crate::exchanges::Exchanges;
 use crate::host;
 use crate::inspector::Inspector;
 use crate::notifications::Notifications;
+use crate::passwords::NodePasswords;
 use crate::peer_reports::PeerReports;
 use crate::security::Security;
 use crate::self_checks::SelfChecks;
@@ -33,6 +34,7 @@ pub(crate) struct ThisNode {
     pub health: Health,
     pub redis: Arc<redis::Metrics>,
     pub gate: Gate,
+    pub passwords: NodePasswords,
     /// Whether `tenure setup` has written the config file.
     pub is_set_up: bool,
 }
@@ -60,6 +62,7 @@ impl LocalNode for ThisNode {
             node_notes: refused_writes
                 .into_iter()
                 .chain(restart)
+                .chain(self.passwords.rotation_note())
                 .chain(lost_history_note(self.health.raft.history_files_lost.get()))
                 .chain(self.notifications.notifier.notes())
                 .collect(),
@@ -72,6 +75,7 @@ impl LocalNode for ThisNode {
             stream_drops: recent_failures(self.controller.stream_drops(), now_ms),
             set_up_name: self.is_set_up.then(|| self.cluster_name().unwrap_or_default()),
             token_uses: self.gate.token_uses(),
+            passwords: Some(self.passwords.checksums()),
         }
     }
 

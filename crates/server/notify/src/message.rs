@@ -157,11 +157,11 @@ impl Message {
             return lines.concat();
         }
 
-        lines.push(match self.trading() {
-            Trading::NoAccount => "The desk has no account with a strategy.".into(),
-            Trading::Unhindered => "Trading is not stopped.".into(),
-            Trading::Limited(how) => format!("Trading is limited {how}"),
-            Trading::Stopped(how) => format!("Trading is STOPPED {how}"),
+        lines.extend(match self.trading() {
+            Trading::NoAccount => None,
+            Trading::Unhindered => Some("Trading is not stopped.".into()),
+            Trading::Limited(how) => Some(format!("Trading is limited {how}")),
+            Trading::Stopped(how) => Some(format!("Trading is STOPPED {how}")),
         });
         if let Some(end) = &self.end {
             lines.push(format!("From {} to {}", time(*since_ms), time(end.at_ms)));

@@ -188,6 +188,8 @@ fn rule(name: &str) -> Option<(&str, Duration)> {
         | Code::ExitRefused
         | Code::BotMissing
         | Code::BotCrashLoop
+        | Code::ElectionVacant
+        | Code::ElectionFlapping
         | Code::StopCanceled => (name, Duration::ZERO),
 
         // The diagnosis has counted these over minutes. They have incidents of their own, because those of
@@ -228,6 +230,7 @@ fn rule(name: &str) -> Option<(&str, Duration)> {
         | Code::NodeRemoved
         | Code::MemberAddressDiffers
         | Code::TlsOptional
+        | Code::PasswordsDiffer
         | Code::HistoryIncomplete
         | Code::RestartUnsafe => (name, UNFINISHED_DELAY),
 

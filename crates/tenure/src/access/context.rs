@@ -113,7 +113,9 @@ fn is_endpoint(endpoint: &str) -> bool {
         return path.starts_with('/');
     }
     let authority = endpoint.parse::<tonic::codegen::http::uri::Authority>();
-    authority.is_ok_and(|authority| !authority.host().is_empty() && authority.port().is_some())
+    authority.is_ok_and(|authority| {
+        !authority.host().is_empty() && authority.port_u16().is_some_and(|port| port > 0)
+    })
 }
 
 fn add(store: &Store, name: &str, context: Context, replace: bool) -> Result<View, Failure> {

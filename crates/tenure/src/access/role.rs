@@ -43,13 +43,14 @@ fn meaning(role: Role) -> &'static str {
         Role::Operator => "stop and resume trading, drain nodes, read the audit history",
         Role::Admin => "change the desk, the members, the users and the feature level",
         Role::Backup => "(includes no other role) make backups and restore drills",
+        Role::Client => "(includes no other role) use all keys and leases but those of strategies",
     }
 }
 
 /// Returns the gRPC methods that a role adds to the one that it includes. Those open to all are left out.
 fn methods(role: Role) -> Vec<&'static str> {
     let included = match role {
-        Role::Viewer | Role::Backup => None,
+        Role::Viewer | Role::Backup | Role::Client => None,
         Role::Trader => Some(Role::Viewer),
         Role::Operator => Some(Role::Trader),
         Role::Admin => Some(Role::Operator),

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::io::{BufRead, IsTerminal};
 use std::time::Duration;
 
+use access::limits::PASSWORD_BYTES_MAX;
 use anyhow::Result;
 use clap::{Subcommand, ValueEnum};
 use cli_common::audit::audit_reason;
@@ -125,6 +126,8 @@ pub enum UserRole {
     Admin,
     /// Only makes backups and restore drills. Needs no scope.
     Backup,
+    /// Reads and writes all keys and leases but those of strategies. Needs no scope.
+    Client,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -185,6 +188,7 @@ impl UserRole {
             Self::Operator => v1::UserRole::Operator,
             Self::Admin => v1::UserRole::Admin,
             Self::Backup => v1::UserRole::Backup,
+            Self::Client => v1::UserRole::Client,
         }
     }
 }
@@ -196,11 +200,12 @@ fn cells(user: &User) -> [String; 6] {
         (false, names) => names.join(" "),
     };
 
-    // Two roles ignore the user's lists. An empty prefix matches every lease.
+    // Three roles ignore the user's lists. An empty prefix matches every lease.
     let all_leases = user.lease_prefixes.iter().any(String::is_empty);
     let (leases, accounts) = match Role::from_name(&user.role) {
         Some(Role::Admin) => ("all".to_owned(), "all".to_owned()),
         Some(Role::Backup) => (DRILL_LEASE.to_owned(), "none".to_owned()),
+        Some(Role::Client) => ("all but those of strategies".to_owned(), "none".to_owned()),
         _ => (list(all_leases, &user.lease_prefixes), list(user.all_accounts, &user.accounts)),
     };
     [
@@ -329,7 +334,14 @@ fn read_password(name: &str) -> Result<String, Failure> {
         std::io::stdin().lock().read_line(&mut line).map_err(unreadable)?;
         line.trim_start_matches(text::file::MARK).trim_end_matches(['\r', '\n']).to_owned()
     };
-    if password.is_empty() { Err(Failure::usage("the password is empty".into())) } else { Ok(password) }
+
+    match password.len() {
+        0 => Err(Failure::usage("the password is empty".into())),
+        1..=PASSWORD_BYTES_MAX => Ok(password),
+        bytes => Err(Failure::usage(format!(
+            "the password has {bytes} bytes, and a login takes at most {PASSWORD_BYTES_MAX}"
+        ))),
+    }
 }
 
 fn hash(password: &str) -> String {

@@ -96,11 +96,14 @@ fn table(changes: &[Change]) -> Table {
         "active_ms",
         "accounts open",
     ];
-    let mut table = Table::with_head(&head);
+    // A cluster that serves only leases has no accounts to open.
+    let columns = head.len() - usize::from(changes.iter().all(|change| change.accounts.is_empty()));
+
+    let mut table = Table::with_head(&head[..columns]);
     for change in changes {
         let accounts = change.accounts.iter().map(|account| format!("{} at {}", account.account, account.at));
         let accounts = accounts.collect::<Vec<_>>().join(", ");
-        table.row([
+        let cells = [
             change.at.clone(),
             change.term.to_string(),
             or_dash(change.from),
@@ -111,7 +114,8 @@ fn table(changes: &[Change]) -> Table {
             change.applied_ms.to_string(),
             change.active_ms.to_string(),
             or_dash((!accounts.is_empty()).then_some(accounts)),
-        ]);
+        ];
+        table.row(cells.into_iter().take(columns));
     }
     table
 }

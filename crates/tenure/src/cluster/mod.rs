@@ -4,12 +4,13 @@
 //! * watch: [`status`], [`check`], [`history`], [`report`], [`notify`], [`silence`], [`safeguard`];
 //! * maintain: [`upgrade`], [`backup`], [`drill`], [`bench`](mod@bench);
 //! * repair: [`recover`], [`stopped`];
-//! * leases: [`lease`].
+//! * leases: [`lease`], [`election`].
 
 pub mod backup;
 pub mod bench;
 pub mod check;
 pub mod drill;
+pub mod election;
 pub mod founders;
 pub mod history;
 pub mod lease;

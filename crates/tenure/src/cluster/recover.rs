@@ -51,7 +51,8 @@ pub fn run(file: &Path, why: Why, format: Format) -> Result<()> {
         let mut table = Table::default();
         let Recovered { node, cluster_id, .. } = recovered;
         table.row([format!("recovered: node {node} is now the only member of cluster {cluster_id}")]);
-        table.row([for_target("next: start it; check `tenure reconcile report`; give bots their orders back with `tenure order adopt`; then resume trading:")]);
+        table.row(["INCR counters can have gone back, unless an election names them"]);
+        table.row([for_target("next: start it; with a desk, check `tenure reconcile report` and run `tenure order adopt`; then:")]);
         table.row([for_target("      tenure kill-switch release --reason TEXT")]);
         table.row([for_target("      add new nodes: tenure member add")]);
         table

@@ -20,8 +20,8 @@ use crate::args::{Args, Command, Node, NodeCommand, Redis};
 use crate::cluster::backup::BackupCommand;
 use crate::cluster::members::Member;
 use crate::cluster::{
-    backup, bench, check, drill, history, lease, members, node_check, notify, recover, report, safeguard,
-    status, upgrade,
+    backup, bench, check, drill, election, history, lease, members, node_check, notify, recover, report,
+    safeguard, status, upgrade,
 };
 use crate::slips::Names;
 use crate::trading::desk::{self, Config, DeskCommand};
@@ -150,6 +150,7 @@ async fn ask_cluster(client: &Client, command: Command, format: Format) -> Resul
         Command::Upgrade(command) => upgrade::run(client, command, format).await,
         Command::History { since } => history::run(client, since, format).await,
         Command::Report(command) => report::run(client, command, format).await,
+        Command::Election(command) => election::run(client, command, format).await,
         Command::Lease(lease) => lease::run(client, lease, format).await,
         Command::Order(order) => order::run(client, *order, format).await,
         // Monitoring systems read the level from the exit code.

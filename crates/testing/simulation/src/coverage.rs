@@ -115,7 +115,7 @@ names! {
     ACTIONS, action_name, Action, "",
     [
         Tick, Set, SetMany, Remove, Take, Expire, Touch, Increment, Copy, Alter, MoveElement, Flush, Acquire, Renew, Release,
-        Publish, LoadScript, FlushScripts, Transaction, Bot, Access, Members, ReserveNode, RecordTenure, RecordClock, RecordJob,
+        Publish, LoadScript, FlushScripts, Transaction, Bot, Access, Election, Members, ReserveNode, RecordTenure, RecordClock, RecordJob,
         RecordDecision, RecordDiskLow, AcceptFewerVoters, Checkpoint, ReportDigest, Audit, RaiseLevel, BeginEpoch
     ],
     Action::Order(action) => order_action_name(action),

@@ -12,7 +12,8 @@ use std::time::Duration;
 use consensus::environment::{Accepted, BoxFuture, Clock, Random, Spawn};
 use consensus::{Change, Contact, Environment, Member, Options, Replica, Restoration, Start, Timeouts};
 use domain::Audit;
-use domain::{Digest, FeatureLevel, Image, NodeId};
+use domain::elections::{ElectionAction, ElectionChange};
+use domain::{Action, Digest, FeatureLevel, Image, LeaseName, NodeId};
 use futures_util::{Stream, StreamExt, stream};
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
@@ -85,6 +86,8 @@ pub(crate) enum NodeRequest {
     Restore(Box<Backup>),
     Found(Vec<Member>),
     Change(Change),
+    /// Declares these keys as elections.
+    Declare(Vec<String>),
     /// Drains the node and stops it.
     Stop,
 }
@@ -243,6 +246,15 @@ impl Node {
                     if let Err(error) = replica.init(&members).await {
                         tracing::info!(%error, "cannot found the cluster");
                     }
+                }
+                NodeRequest::Declare(names) => {
+                    let declare = |name: &String| {
+                        let name = LeaseName::new(name).expect("the name of a key");
+                        let change = ElectionChange::Add { counter: None };
+                        let audit = audit(self.clock.wall_ms());
+                        Action::Election(Box::new(ElectionAction { name, change, audit }))
+                    };
+                    replica.propose(names.iter().map(declare).collect()).await;
                 }
                 NodeRequest::Restore(backup) => {
                     replica.restore(backup.restoration, backup.image, backup.digest).await?;

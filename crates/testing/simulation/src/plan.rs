@@ -271,6 +271,14 @@ impl Plan {
         self.nodes + if self.protection.is_some() { self.nodes } else { SPARES }
     }
 
+    /// Returns the keys that are declared as elections. A desk's leases have a history without that, and
+    /// most other runs have none, as most keys do.
+    pub fn elections(&self) -> Vec<String> {
+        let is_declared = self.trading.is_none() && self.seed.is_multiple_of(7);
+        let names = (1..=self.keys).flat_map(|number| [format!("lease-{number}"), format!("mixed-{number}")]);
+        names.filter(|_| is_declared).collect()
+    }
+
     pub fn evicts_keys(&self) -> bool {
         self.trading.is_some_and(|trading| trading.evicts_keys)
     }

@@ -14,7 +14,7 @@ use std::time::Duration;
 use anyhow::{Result, anyhow};
 use domain::limits::{CANCELS_PER_ORDER_MAX, SETTLED_MS};
 use domain::orders::OrderId;
-use domain::{NodeId, Serial};
+use domain::{Elections, NodeId, Serial};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use turmoil::{Builder, Sim};
@@ -23,7 +23,7 @@ use crate::clients::{Clients, FINISHED_WITHIN, Phase, RESOLVED_WITHIN, trace};
 use crate::clock::{EPOCH_MS, LEAP};
 use crate::invariants::Invariants;
 use crate::judge::orders::{self, Figures};
-use crate::judge::{futures, judge, messages};
+use crate::judge::{futures, grants, judge, messages};
 use crate::nemesis::Nemesis;
 use crate::nodes::{Node, NodeRequest, Place, founder, host};
 use crate::openings::Openings;
@@ -232,7 +232,27 @@ impl Run {
         if !self.steps_until(FOUNDED_WITHIN, Self::is_whole)? {
             return Err(anyhow!("the cluster was not founded within {FOUNDED_WITHIN:?}: {}", self.summary()));
         }
+        self.declare_elections()
+    }
+
+    fn declare_elections(&mut self) -> Result<()> {
+        let names = self.plan.elections();
+        if names.is_empty() {
+            return Ok(());
+        }
+
+        self.nodes[&1].order(NodeRequest::Declare(names.clone()));
+        if !self.steps_until(FOUNDED_WITHIN, |run| run.elections().declared.len() == names.len())? {
+            return Err(anyhow!("the elections were not declared within {FOUNDED_WITHIN:?}"));
+        }
         Ok(())
+    }
+
+    /// Returns the elections and the history of leases, from the node that has applied the most.
+    fn elections(&self) -> Arc<Elections> {
+        let newest =
+            self.members().filter_map(|node| node.replica()).max_by_key(|replica| replica.local().serial());
+        newest.map(|replica| replica.local().elections().clone()).unwrap_or_default()
     }
 
     /// Waits until every symbol is open, or is listed with the cause of its lasting fault. Returns the
@@ -386,6 +406,7 @@ impl Run {
         let history = self.clients.history();
         let judged = judge(&history);
         violations.extend(judged.violations.iter().map(ToString::to_string));
+        violations.extend(grants::examine(&history, &self.elections()));
         let talk = self.clients.talk();
         violations.extend(messages::examine(&talk).iter().map(ToString::to_string));
 

@@ -134,6 +134,9 @@ pub(crate) enum Task {
     /// Let clients fill nodes that have 1 and 2 GiB of memory: none may end, and a bot must close its
     /// position (up to an hour)
     Memory,
+    /// Follow the manual of a Redis election word for word, with redis-py and grpcurl. Needs micromamba
+    /// (2 minutes)
+    Election,
     /// Make operators' mistakes on a running cluster: a check must notice each, or the cluster must survive
     /// it (5 minutes)
     Mistakes {

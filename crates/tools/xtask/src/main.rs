@@ -103,6 +103,7 @@ fn dispatch(task: Task) -> Result<bool> {
             bots::test(&program, &only, jobs.unwrap_or_else(run::processors))
         }
         Task::Memory => on_request::memory(),
+        Task::Election => on_request::election(),
         Task::Mistakes { count, seed } => on_request::mistakes(count, seed),
         Task::Faults { count, seed, quiet_minutes } => on_request::faults(count, seed, quiet_minutes),
         Task::Notifications { minutes } => on_request::notifications(minutes),

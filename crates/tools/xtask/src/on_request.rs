@@ -87,10 +87,22 @@ pub(crate) fn memory() -> Result<bool> {
     let mut has_passed = true;
     for mebibytes in ["1024", "2048"] {
         let mut tests = Command::new(&python);
-        tests.args(["-B", "-m", "unittest", "test_memory", "test_flood"]).current_dir(root().join("tests/port"));
+        tests
+            .args(["-B", "-m", "unittest", "test_memory", "test_flood"])
+            .current_dir(root().join("tests/port"));
         has_passed &= succeeds(tests.env("TENURE_BIN", &program).env("TENURE_MEMORY_MIB", mebibytes))?;
     }
     Ok(has_passed)
+}
+
+/// Follows `docs/election.md`.
+pub(crate) fn election() -> Result<bool> {
+    let installed = target().join("tools");
+    let mut test = Command::new(libraries::python(&installed)?);
+    test.args(["-B", "-m", "unittest", "test_election"]).current_dir(root().join("tests/port"));
+
+    test.env("TENURE_GRPCURL", tools::grpcurl(&installed)?);
+    succeeds(test.env("TENURE_BIN", Profile::Ci.program()?.canonicalize()?))
 }
 
 /// Makes operators' mistakes on a running cluster. The test is one of every run, with more mistakes.

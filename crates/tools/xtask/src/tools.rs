@@ -134,6 +134,10 @@ fn current_etcd(tools: &Path) -> Result<PathBuf> {
     conda_forge(&tools.join("etcd"), "etcd>=3.5", "etcd")
 }
 
+pub(crate) fn grpcurl(tools: &Path) -> Result<PathBuf> {
+    conda_forge(&tools.join("grpcurl"), "grpcurl", "grpcurl")
+}
+
 /// Returns the path of a program from conda-forge. Its package is installed into `prefix` if it is missing.
 fn conda_forge(prefix: &Path, package: &str, program: &str) -> Result<PathBuf> {
     let program = prefix.join("bin").join(program);

@@ -45,6 +45,10 @@ class _UserRoleEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._EnumT
     """Only makes backups and restore drills, and reports them. Has the lease `tenure-drill` and no account, whatever its scope.
     Needs feature level 7. Since 0.5.0.
     """
+    USER_ROLE_CLIENT: _UserRole.ValueType  # 6
+    """Reads and writes all keys and leases but those of the desk. Has no account, whatever its scope. Needs feature level 8.
+    Since 0.6.0.
+    """
 
 class UserRole(_UserRole, metaclass=_UserRoleEnumTypeWrapper):
     """The role of a user. From viewer to admin, each one includes those before it."""
@@ -61,6 +65,10 @@ USER_ROLE_ADMIN: UserRole.ValueType  # 4
 USER_ROLE_BACKUP: UserRole.ValueType  # 5
 """Only makes backups and restore drills, and reports them. Has the lease `tenure-drill` and no account, whatever its scope.
 Needs feature level 7. Since 0.5.0.
+"""
+USER_ROLE_CLIENT: UserRole.ValueType  # 6
+"""Reads and writes all keys and leases but those of the desk. Has no account, whatever its scope. Needs feature level 8.
+Since 0.6.0.
 """
 global___UserRole = UserRole
 

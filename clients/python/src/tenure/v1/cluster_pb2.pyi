@@ -389,6 +389,7 @@ class StateMemory(google.protobuf.message.Message):
     CAPACITY_BYTES_FIELD_NUMBER: builtins.int
     SMALLEST_NODE_FIELD_NUMBER: builtins.int
     SMALLEST_LIMIT_BYTES_FIELD_NUMBER: builtins.int
+    IMPORT_ROOM_BYTES_FIELD_NUMBER: builtins.int
     state_bytes: builtins.int
     """The memory of keys, state of leases and orders."""
     capacity_bytes: builtins.int
@@ -396,6 +397,8 @@ class StateMemory(google.protobuf.message.Message):
     smallest_node: builtins.int
     """The voter with the least memory, and its limit."""
     smallest_limit_bytes: builtins.int
+    import_room_bytes: builtins.int
+    """The room beyond the capacity that is left for an operator's import of state. Since 0.6.0."""
     def __init__(
         self,
         *,
@@ -403,8 +406,9 @@ class StateMemory(google.protobuf.message.Message):
         capacity_bytes: builtins.int = ...,
         smallest_node: builtins.int = ...,
         smallest_limit_bytes: builtins.int = ...,
+        import_room_bytes: builtins.int = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["capacity_bytes", b"capacity_bytes", "smallest_limit_bytes", b"smallest_limit_bytes", "smallest_node", b"smallest_node", "state_bytes", b"state_bytes"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["capacity_bytes", b"capacity_bytes", "import_room_bytes", b"import_room_bytes", "smallest_limit_bytes", b"smallest_limit_bytes", "smallest_node", b"smallest_node", "state_bytes", b"state_bytes"]) -> None: ...
 
 global___StateMemory = StateMemory
 
@@ -458,6 +462,7 @@ class StatusResponse(google.protobuf.message.Message):
     SHORT_OUTAGES_FIELD_NUMBER: builtins.int
     STREAM_DROPS_FIELD_NUMBER: builtins.int
     SAFEGUARDS_FIELD_NUMBER: builtins.int
+    PASSWORDS_FIELD_NUMBER: builtins.int
     proven_leader: builtins.int
     """The leader that the quorum round has confirmed. This and the next two are unset if the round failed or was not requested."""
     proven_active: builtins.int
@@ -554,6 +559,10 @@ class StatusResponse(google.protobuf.message.Message):
 
     @property
     def safeguards(self) -> tenure.v1.reliability_pb2.SafeguardRecords: ...
+    @property
+    def passwords(self) -> global___PasswordChecksums:
+        """Since 0.6.0."""
+
     def __init__(
         self,
         *,
@@ -585,9 +594,10 @@ class StatusResponse(google.protobuf.message.Message):
         short_outages: collections.abc.Iterable[global___ExchangeFailures] | None = ...,
         stream_drops: collections.abc.Iterable[global___ExchangeFailures] | None = ...,
         safeguards: tenure.v1.reliability_pb2.SafeguardRecords | None = ...,
+        passwords: global___PasswordChecksums | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_proven_active", b"_proven_active", "_proven_leader", b"_proven_leader", "_proven_term", b"_proven_term", "header", b"header", "node", b"node", "proven_active", b"proven_active", "proven_leader", b"proven_leader", "proven_term", b"proven_term", "safeguards", b"safeguards"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_proven_active", b"_proven_active", "_proven_leader", b"_proven_leader", "_proven_term", b"_proven_term", "accounts", b"accounts", "breakers", b"breakers", "certificates", b"certificates", "clocks", b"clocks", "exchange_clocks", b"exchange_clocks", "findings", b"findings", "header", b"header", "key_faults", b"key_faults", "kill_switches", b"kill_switches", "latent_faults", b"latent_faults", "members", b"members", "modes", b"modes", "node", b"node", "node_notes", b"node_notes", "notes", b"notes", "optional_tls", b"optional_tls", "peer_reports", b"peer_reports", "proven_active", b"proven_active", "proven_leader", b"proven_leader", "proven_term", b"proven_term", "risk_notes", b"risk_notes", "safeguards", b"safeguards", "short_outages", b"short_outages", "stream_drops", b"stream_drops", "up", b"up", "upgrade_effects", b"upgrade_effects", "verdicts", b"verdicts", "ways", b"ways"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_proven_active", b"_proven_active", "_proven_leader", b"_proven_leader", "_proven_term", b"_proven_term", "header", b"header", "node", b"node", "passwords", b"passwords", "proven_active", b"proven_active", "proven_leader", b"proven_leader", "proven_term", b"proven_term", "safeguards", b"safeguards"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_proven_active", b"_proven_active", "_proven_leader", b"_proven_leader", "_proven_term", b"_proven_term", "accounts", b"accounts", "breakers", b"breakers", "certificates", b"certificates", "clocks", b"clocks", "exchange_clocks", b"exchange_clocks", "findings", b"findings", "header", b"header", "key_faults", b"key_faults", "kill_switches", b"kill_switches", "latent_faults", b"latent_faults", "members", b"members", "modes", b"modes", "node", b"node", "node_notes", b"node_notes", "notes", b"notes", "optional_tls", b"optional_tls", "passwords", b"passwords", "peer_reports", b"peer_reports", "proven_active", b"proven_active", "proven_leader", b"proven_leader", "proven_term", b"proven_term", "risk_notes", b"risk_notes", "safeguards", b"safeguards", "short_outages", b"short_outages", "stream_drops", b"stream_drops", "up", b"up", "upgrade_effects", b"upgrade_effects", "verdicts", b"verdicts", "ways", b"ways"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_proven_active", b"_proven_active"]) -> typing.Literal["proven_active"] | None: ...
     @typing.overload
@@ -596,6 +606,26 @@ class StatusResponse(google.protobuf.message.Message):
     def WhichOneof(self, oneof_group: typing.Literal["_proven_term", b"_proven_term"]) -> typing.Literal["proven_term"] | None: ...
 
 global___StatusResponse = StatusResponse
+
+@typing.final
+class PasswordChecksums(google.protobuf.message.Message):
+    """16 bits for the passwords of each listener. They are equal on nodes that accept the same ones."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    REDIS_FIELD_NUMBER: builtins.int
+    SENTINEL_FIELD_NUMBER: builtins.int
+    redis: builtins.int
+    sentinel: builtins.int
+    def __init__(
+        self,
+        *,
+        redis: builtins.int = ...,
+        sentinel: builtins.int = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["redis", b"redis", "sentinel", b"sentinel"]) -> None: ...
+
+global___PasswordChecksums = PasswordChecksums
 
 @typing.final
 class MemberReport(google.protobuf.message.Message):
@@ -1249,6 +1279,7 @@ class DiagnosedNode(google.protobuf.message.Message):
     CERTIFICATES_FIELD_NUMBER: builtins.int
     OPTIONAL_TLS_FIELD_NUMBER: builtins.int
     LATENT_FAULTS_FIELD_NUMBER: builtins.int
+    PASSWORDS_FIELD_NUMBER: builtins.int
     removed: builtins.bool
     """The node was removed from the cluster and is still running."""
     up: builtins.bool
@@ -1283,6 +1314,8 @@ class DiagnosedNode(google.protobuf.message.Message):
     def latent_faults(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___LatentFault]:
         """Without failed connections to members that are down, or were down at the time."""
 
+    @property
+    def passwords(self) -> global___PasswordChecksums: ...
     def __init__(
         self,
         *,
@@ -1300,9 +1333,10 @@ class DiagnosedNode(google.protobuf.message.Message):
         certificates: collections.abc.Iterable[global___Certificate] | None = ...,
         optional_tls: collections.abc.Iterable[builtins.str] | None = ...,
         latent_faults: collections.abc.Iterable[global___LatentFault] | None = ...,
+        passwords: global___PasswordChecksums | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_clock_ahead_ms", b"_clock_ahead_ms", "_lag", b"_lag", "_newest_level", b"_newest_level", "_up", b"_up", "_version", b"_version", "clock_ahead_ms", b"clock_ahead_ms", "lag", b"lag", "member", b"member", "newest_level", b"newest_level", "status", b"status", "up", b"up", "version", b"version"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_clock_ahead_ms", b"_clock_ahead_ms", "_lag", b"_lag", "_newest_level", b"_newest_level", "_up", b"_up", "_version", b"_version", "certificates", b"certificates", "clock_ahead_ms", b"clock_ahead_ms", "exchange_clocks", b"exchange_clocks", "key_faults", b"key_faults", "lag", b"lag", "latent_faults", b"latent_faults", "member", b"member", "newest_level", b"newest_level", "optional_tls", b"optional_tls", "removed", b"removed", "status", b"status", "up", b"up", "version", b"version", "ways", b"ways"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_clock_ahead_ms", b"_clock_ahead_ms", "_lag", b"_lag", "_newest_level", b"_newest_level", "_up", b"_up", "_version", b"_version", "clock_ahead_ms", b"clock_ahead_ms", "lag", b"lag", "member", b"member", "newest_level", b"newest_level", "passwords", b"passwords", "status", b"status", "up", b"up", "version", b"version"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_clock_ahead_ms", b"_clock_ahead_ms", "_lag", b"_lag", "_newest_level", b"_newest_level", "_up", b"_up", "_version", b"_version", "certificates", b"certificates", "clock_ahead_ms", b"clock_ahead_ms", "exchange_clocks", b"exchange_clocks", "key_faults", b"key_faults", "lag", b"lag", "latent_faults", b"latent_faults", "member", b"member", "newest_level", b"newest_level", "optional_tls", b"optional_tls", "passwords", b"passwords", "removed", b"removed", "status", b"status", "up", b"up", "version", b"version", "ways", b"ways"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_clock_ahead_ms", b"_clock_ahead_ms"]) -> typing.Literal["clock_ahead_ms"] | None: ...
     @typing.overload

@@ -811,3 +811,208 @@ class HandOverResponse(google.protobuf.message.Message):
     def ClearField(self, field_name: typing.Literal["header", b"header", "lease", b"lease"]) -> None: ...
 
 global___HandOverResponse = HandOverResponse
+
+@typing.final
+class SetElectionRequest(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    NAME_FIELD_NUMBER: builtins.int
+    COUNTER_FIELD_NUMBER: builtins.int
+    REMOVE_FIELD_NUMBER: builtins.int
+    REASON_FIELD_NUMBER: builtins.int
+    REQUEST_ID_FIELD_NUMBER: builtins.int
+    name: builtins.str
+    counter: builtins.str
+    """A key that the holders count up with INCR. It has room too, and a restore or a recovery raises it to the first token of the
+    new epoch. Unset: the election has no counter from now on.
+    """
+    remove: builtins.bool
+    """Removes the election. Its key and its holder stay."""
+    request_id: builtins.bytes
+    """As in AcquireRequest."""
+    @property
+    def reason(self) -> tenure.v1.cluster_pb2.Reason:
+        """Its text is required. Kept in the audit history."""
+
+    def __init__(
+        self,
+        *,
+        name: builtins.str = ...,
+        counter: builtins.str | None = ...,
+        remove: builtins.bool = ...,
+        reason: tenure.v1.cluster_pb2.Reason | None = ...,
+        request_id: builtins.bytes = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["_counter", b"_counter", "counter", b"counter", "reason", b"reason"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_counter", b"_counter", "counter", b"counter", "name", b"name", "reason", b"reason", "remove", b"remove", "request_id", b"request_id"]) -> None: ...
+    def WhichOneof(self, oneof_group: typing.Literal["_counter", b"_counter"]) -> typing.Literal["counter"] | None: ...
+
+global___SetElectionRequest = SetElectionRequest
+
+@typing.final
+class SetElectionResponse(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: builtins.int
+    CHANGED_FIELD_NUMBER: builtins.int
+    changed: builtins.bool
+    """False if the election was as requested already."""
+    @property
+    def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...
+    def __init__(
+        self,
+        *,
+        header: tenure.v1.common_pb2.ReplyHeader | None = ...,
+        changed: builtins.bool = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["header", b"header"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["changed", b"changed", "header", b"header"]) -> None: ...
+
+global___SetElectionResponse = SetElectionResponse
+
+@typing.final
+class ListElectionsRequest(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    def __init__(
+        self,
+    ) -> None: ...
+
+global___ListElectionsRequest = ListElectionsRequest
+
+@typing.final
+class ListElectionsResponse(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: builtins.int
+    ELECTIONS_FIELD_NUMBER: builtins.int
+    @property
+    def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...
+    @property
+    def elections(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Election]:
+        """Sorted by name."""
+
+    def __init__(
+        self,
+        *,
+        header: tenure.v1.common_pb2.ReplyHeader | None = ...,
+        elections: collections.abc.Iterable[global___Election] | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["header", b"header"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["elections", b"elections", "header", b"header"]) -> None: ...
+
+global___ListElectionsResponse = ListElectionsResponse
+
+@typing.final
+class Election(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    NAME_FIELD_NUMBER: builtins.int
+    COUNTER_FIELD_NUMBER: builtins.int
+    HOLDER_FIELD_NUMBER: builtins.int
+    TOKEN_FIELD_NUMBER: builtins.int
+    name: builtins.str
+    counter: builtins.str
+    holder: builtins.str
+    """As in Grant. Both are unset while nobody holds it."""
+    token: builtins.int
+    def __init__(
+        self,
+        *,
+        name: builtins.str = ...,
+        counter: builtins.str | None = ...,
+        holder: builtins.str | None = ...,
+        token: builtins.int | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["_counter", b"_counter", "_holder", b"_holder", "_token", b"_token", "counter", b"counter", "holder", b"holder", "token", b"token"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_counter", b"_counter", "_holder", b"_holder", "_token", b"_token", "counter", b"counter", "holder", b"holder", "name", b"name", "token", b"token"]) -> None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_counter", b"_counter"]) -> typing.Literal["counter"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_holder", b"_holder"]) -> typing.Literal["holder"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_token", b"_token"]) -> typing.Literal["token"] | None: ...
+
+global___Election = Election
+
+@typing.final
+class ListGrantsRequest(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    NAME_FIELD_NUMBER: builtins.int
+    name: builtins.str
+    def __init__(
+        self,
+        *,
+        name: builtins.str = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["name", b"name"]) -> None: ...
+
+global___ListGrantsRequest = ListGrantsRequest
+
+@typing.final
+class ListGrantsResponse(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    HEADER_FIELD_NUMBER: builtins.int
+    GRANTS_FIELD_NUMBER: builtins.int
+    SINCE_UNIX_MS_FIELD_NUMBER: builtins.int
+    since_unix_ms: builtins.int
+    """The list is complete from this time on."""
+    @property
+    def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...
+    @property
+    def grants(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Grant]:
+        """At most 200, the oldest first."""
+
+    def __init__(
+        self,
+        *,
+        header: tenure.v1.common_pb2.ReplyHeader | None = ...,
+        grants: collections.abc.Iterable[global___Grant] | None = ...,
+        since_unix_ms: builtins.int | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["_since_unix_ms", b"_since_unix_ms", "header", b"header", "since_unix_ms", b"since_unix_ms"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_since_unix_ms", b"_since_unix_ms", "grants", b"grants", "header", b"header", "since_unix_ms", b"since_unix_ms"]) -> None: ...
+    def WhichOneof(self, oneof_group: typing.Literal["_since_unix_ms", b"_since_unix_ms"]) -> typing.Literal["since_unix_ms"] | None: ...
+
+global___ListGrantsResponse = ListGrantsResponse
+
+@typing.final
+class Grant(google.protobuf.message.Message):
+    """The time for which one holder had a lease under one token. A time is unset for a moment after a failover."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    HOLDER_FIELD_NUMBER: builtins.int
+    TOKEN_FIELD_NUMBER: builtins.int
+    FROM_UNIX_MS_FIELD_NUMBER: builtins.int
+    TO_UNIX_MS_FIELD_NUMBER: builtins.int
+    END_FIELD_NUMBER: builtins.int
+    holder: builtins.str
+    """Its first 128 bytes. Of a hash, the names of the fields."""
+    token: builtins.int
+    from_unix_ms: builtins.int
+    to_unix_ms: builtins.int
+    """Unset, as `end`, for the present holder."""
+    end: builtins.str
+    """released, failed, expired, replaced or recovery."""
+    def __init__(
+        self,
+        *,
+        holder: builtins.str = ...,
+        token: builtins.int = ...,
+        from_unix_ms: builtins.int | None = ...,
+        to_unix_ms: builtins.int | None = ...,
+        end: builtins.str | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["_end", b"_end", "_from_unix_ms", b"_from_unix_ms", "_to_unix_ms", b"_to_unix_ms", "end", b"end", "from_unix_ms", b"from_unix_ms", "to_unix_ms", b"to_unix_ms"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_end", b"_end", "_from_unix_ms", b"_from_unix_ms", "_to_unix_ms", b"_to_unix_ms", "end", b"end", "from_unix_ms", b"from_unix_ms", "holder", b"holder", "to_unix_ms", b"to_unix_ms", "token", b"token"]) -> None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_end", b"_end"]) -> typing.Literal["end"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_from_unix_ms", b"_from_unix_ms"]) -> typing.Literal["from_unix_ms"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_to_unix_ms", b"_to_unix_ms"]) -> typing.Literal["to_unix_ms"] | None: ...
+
+global___Grant = Grant

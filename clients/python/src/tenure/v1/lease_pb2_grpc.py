@@ -70,6 +70,21 @@ class LeaseServiceStub(object):
                 request_serializer=tenure_dot_v1_dot_lease__pb2.HandOverRequest.SerializeToString,
                 response_deserializer=tenure_dot_v1_dot_lease__pb2.HandOverResponse.FromString,
                 )
+        self.SetElection = channel.unary_unary(
+                '/tenure.v1.LeaseService/SetElection',
+                request_serializer=tenure_dot_v1_dot_lease__pb2.SetElectionRequest.SerializeToString,
+                response_deserializer=tenure_dot_v1_dot_lease__pb2.SetElectionResponse.FromString,
+                )
+        self.ListElections = channel.unary_unary(
+                '/tenure.v1.LeaseService/ListElections',
+                request_serializer=tenure_dot_v1_dot_lease__pb2.ListElectionsRequest.SerializeToString,
+                response_deserializer=tenure_dot_v1_dot_lease__pb2.ListElectionsResponse.FromString,
+                )
+        self.ListGrants = channel.unary_unary(
+                '/tenure.v1.LeaseService/ListGrants',
+                request_serializer=tenure_dot_v1_dot_lease__pb2.ListGrantsRequest.SerializeToString,
+                response_deserializer=tenure_dot_v1_dot_lease__pb2.ListGrantsResponse.FromString,
+                )
 
 
 class LeaseServiceServicer(object):
@@ -161,6 +176,30 @@ class LeaseServiceServicer(object):
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
+    def SetElection(self, request, context):
+        """The methods below need feature level 8. Since 0.6.0.
+
+        Declares a key of database 0 as an election, or removes that. An election has room in a full store, stays blocked after a
+        recovery, has a history, and is a problem while nobody holds it. Fails with REFUSED beyond 100, or for an unusable counter.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def ListElections(self, request, context):
+        """Returns the elections. Linearizable.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
+    def ListGrants(self, request, context):
+        """Returns the last holders of an election, or of the lease of a strategy. Fails with NOT_FOUND for any other. Linearizable.
+        """
+        context.set_code(grpc.StatusCode.UNIMPLEMENTED)
+        context.set_details('Method not implemented!')
+        raise NotImplementedError('Method not implemented!')
+
 
 def add_LeaseServiceServicer_to_server(servicer, server):
     rpc_method_handlers = {
@@ -218,6 +257,21 @@ def add_LeaseServiceServicer_to_server(servicer, server):
                     servicer.HandOver,
                     request_deserializer=tenure_dot_v1_dot_lease__pb2.HandOverRequest.FromString,
                     response_serializer=tenure_dot_v1_dot_lease__pb2.HandOverResponse.SerializeToString,
+            ),
+            'SetElection': grpc.unary_unary_rpc_method_handler(
+                    servicer.SetElection,
+                    request_deserializer=tenure_dot_v1_dot_lease__pb2.SetElectionRequest.FromString,
+                    response_serializer=tenure_dot_v1_dot_lease__pb2.SetElectionResponse.SerializeToString,
+            ),
+            'ListElections': grpc.unary_unary_rpc_method_handler(
+                    servicer.ListElections,
+                    request_deserializer=tenure_dot_v1_dot_lease__pb2.ListElectionsRequest.FromString,
+                    response_serializer=tenure_dot_v1_dot_lease__pb2.ListElectionsResponse.SerializeToString,
+            ),
+            'ListGrants': grpc.unary_unary_rpc_method_handler(
+                    servicer.ListGrants,
+                    request_deserializer=tenure_dot_v1_dot_lease__pb2.ListGrantsRequest.FromString,
+                    response_serializer=tenure_dot_v1_dot_lease__pb2.ListGrantsResponse.SerializeToString,
             ),
     }
     generic_handler = grpc.method_handlers_generic_handler(
@@ -414,5 +468,56 @@ class LeaseService(object):
         return grpc.experimental.unary_unary(request, target, '/tenure.v1.LeaseService/HandOver',
             tenure_dot_v1_dot_lease__pb2.HandOverRequest.SerializeToString,
             tenure_dot_v1_dot_lease__pb2.HandOverResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def SetElection(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/tenure.v1.LeaseService/SetElection',
+            tenure_dot_v1_dot_lease__pb2.SetElectionRequest.SerializeToString,
+            tenure_dot_v1_dot_lease__pb2.SetElectionResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def ListElections(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/tenure.v1.LeaseService/ListElections',
+            tenure_dot_v1_dot_lease__pb2.ListElectionsRequest.SerializeToString,
+            tenure_dot_v1_dot_lease__pb2.ListElectionsResponse.FromString,
+            options, channel_credentials,
+            insecure, call_credentials, compression, wait_for_ready, timeout, metadata)
+
+    @staticmethod
+    def ListGrants(request,
+            target,
+            options=(),
+            channel_credentials=None,
+            call_credentials=None,
+            insecure=False,
+            compression=None,
+            wait_for_ready=None,
+            timeout=None,
+            metadata=None):
+        return grpc.experimental.unary_unary(request, target, '/tenure.v1.LeaseService/ListGrants',
+            tenure_dot_v1_dot_lease__pb2.ListGrantsRequest.SerializeToString,
+            tenure_dot_v1_dot_lease__pb2.ListGrantsResponse.FromString,
             options, channel_credentials,
             insecure, call_credentials, compression, wait_for_ready, timeout, metadata)

@@ -105,6 +105,28 @@ class LeaseServiceStub:
     fit standby, or if the holder makes no reports.
     """
 
+    SetElection: grpc.UnaryUnaryMultiCallable[
+        tenure.v1.lease_pb2.SetElectionRequest,
+        tenure.v1.lease_pb2.SetElectionResponse,
+    ]
+    """The methods below need feature level 8. Since 0.6.0.
+
+    Declares a key of database 0 as an election, or removes that. An election has room in a full store, stays blocked after a
+    recovery, has a history, and is a problem while nobody holds it. Fails with REFUSED beyond 100, or for an unusable counter.
+    """
+
+    ListElections: grpc.UnaryUnaryMultiCallable[
+        tenure.v1.lease_pb2.ListElectionsRequest,
+        tenure.v1.lease_pb2.ListElectionsResponse,
+    ]
+    """Returns the elections. Linearizable."""
+
+    ListGrants: grpc.UnaryUnaryMultiCallable[
+        tenure.v1.lease_pb2.ListGrantsRequest,
+        tenure.v1.lease_pb2.ListGrantsResponse,
+    ]
+    """Returns the last holders of an election, or of the lease of a strategy. Fails with NOT_FOUND for any other. Linearizable."""
+
 class LeaseServiceAsyncStub:
     """Grants, extends and shows leases."""
 
@@ -187,6 +209,28 @@ class LeaseServiceAsyncStub:
     """Asks the holder to stop in order and to release the lease. Returns once the log has the request. Fails with REFUSED without a
     fit standby, or if the holder makes no reports.
     """
+
+    SetElection: grpc.aio.UnaryUnaryMultiCallable[
+        tenure.v1.lease_pb2.SetElectionRequest,
+        tenure.v1.lease_pb2.SetElectionResponse,
+    ]
+    """The methods below need feature level 8. Since 0.6.0.
+
+    Declares a key of database 0 as an election, or removes that. An election has room in a full store, stays blocked after a
+    recovery, has a history, and is a problem while nobody holds it. Fails with REFUSED beyond 100, or for an unusable counter.
+    """
+
+    ListElections: grpc.aio.UnaryUnaryMultiCallable[
+        tenure.v1.lease_pb2.ListElectionsRequest,
+        tenure.v1.lease_pb2.ListElectionsResponse,
+    ]
+    """Returns the elections. Linearizable."""
+
+    ListGrants: grpc.aio.UnaryUnaryMultiCallable[
+        tenure.v1.lease_pb2.ListGrantsRequest,
+        tenure.v1.lease_pb2.ListGrantsResponse,
+    ]
+    """Returns the last holders of an election, or of the lease of a strategy. Fails with NOT_FOUND for any other. Linearizable."""
 
 class LeaseServiceServicer(metaclass=abc.ABCMeta):
     """Grants, extends and shows leases."""
@@ -292,5 +336,33 @@ class LeaseServiceServicer(metaclass=abc.ABCMeta):
         """Asks the holder to stop in order and to release the lease. Returns once the log has the request. Fails with REFUSED without a
         fit standby, or if the holder makes no reports.
         """
+
+    @abc.abstractmethod
+    def SetElection(
+        self,
+        request: tenure.v1.lease_pb2.SetElectionRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[tenure.v1.lease_pb2.SetElectionResponse, collections.abc.Awaitable[tenure.v1.lease_pb2.SetElectionResponse]]:
+        """The methods below need feature level 8. Since 0.6.0.
+
+        Declares a key of database 0 as an election, or removes that. An election has room in a full store, stays blocked after a
+        recovery, has a history, and is a problem while nobody holds it. Fails with REFUSED beyond 100, or for an unusable counter.
+        """
+
+    @abc.abstractmethod
+    def ListElections(
+        self,
+        request: tenure.v1.lease_pb2.ListElectionsRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[tenure.v1.lease_pb2.ListElectionsResponse, collections.abc.Awaitable[tenure.v1.lease_pb2.ListElectionsResponse]]:
+        """Returns the elections. Linearizable."""
+
+    @abc.abstractmethod
+    def ListGrants(
+        self,
+        request: tenure.v1.lease_pb2.ListGrantsRequest,
+        context: _ServicerContext,
+    ) -> typing.Union[tenure.v1.lease_pb2.ListGrantsResponse, collections.abc.Awaitable[tenure.v1.lease_pb2.ListGrantsResponse]]:
+        """Returns the last holders of an election, or of the lease of a strategy. Fails with NOT_FOUND for any other. Linearizable."""
 
 def add_LeaseServiceServicer_to_server(servicer: LeaseServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...

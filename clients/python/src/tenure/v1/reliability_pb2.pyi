@@ -115,6 +115,7 @@ class AvailabilityResponse(google.protobuf.message.Message):
     UNCERTAIN_MS_FIELD_NUMBER: builtins.int
     LOST_FIELD_NUMBER: builtins.int
     VERIFICATION_FIELD_NUMBER: builtins.int
+    ELECTIONS_FIELD_NUMBER: builtins.int
     from_unix_ms: builtins.int
     to_unix_ms: builtins.int
     availability: builtins.float
@@ -163,6 +164,10 @@ class AvailabilityResponse(google.protobuf.message.Message):
     def verification(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___VerificationDelays]:
         """The accounts with a journal. Since 0.6.0."""
 
+    @property
+    def elections(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___ElectionAvailability]:
+        """Sorted by name. Since 0.6.0."""
+
     def __init__(
         self,
         *,
@@ -186,12 +191,45 @@ class AvailabilityResponse(google.protobuf.message.Message):
         uncertain_ms: builtins.int = ...,
         lost: global___LostRecords | None = ...,
         verification: collections.abc.Iterable[global___VerificationDelays] | None = ...,
+        elections: collections.abc.Iterable[global___ElectionAvailability] | None = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_availability", b"_availability", "availability", b"availability", "header", b"header", "lost", b"lost"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_availability", b"_availability", "availability", b"availability", "downtime_ms", b"downtime_ms", "error_budget_left_ms", b"error_budget_left_ms", "error_budget_ms", b"error_budget_ms", "from_unix_ms", b"from_unix_ms", "header", b"header", "jobs", b"jobs", "lost", b"lost", "objective", b"objective", "outages", b"outages", "quorum", b"quorum", "strategies", b"strategies", "to_unix_ms", b"to_unix_ms", "totals", b"totals", "trading", b"trading", "uncertain_ms", b"uncertain_ms", "unknown", b"unknown", "unknown_ms", b"unknown_ms", "up_ms", b"up_ms", "verification", b"verification"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_availability", b"_availability", "availability", b"availability", "downtime_ms", b"downtime_ms", "elections", b"elections", "error_budget_left_ms", b"error_budget_left_ms", "error_budget_ms", b"error_budget_ms", "from_unix_ms", b"from_unix_ms", "header", b"header", "jobs", b"jobs", "lost", b"lost", "objective", b"objective", "outages", b"outages", "quorum", b"quorum", "strategies", b"strategies", "to_unix_ms", b"to_unix_ms", "totals", b"totals", "trading", b"trading", "uncertain_ms", b"uncertain_ms", "unknown", b"unknown", "unknown_ms", b"unknown_ms", "up_ms", b"up_ms", "verification", b"verification"]) -> None: ...
     def WhichOneof(self, oneof_group: typing.Literal["_availability", b"_availability"]) -> typing.Literal["availability"] | None: ...
 
 global___AvailabilityResponse = AvailabilityResponse
+
+@typing.final
+class ElectionAvailability(google.protobuf.message.Message):
+    """The time in which nobody held an election. A holder that has died counts until its lease expires."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    NAME_FIELD_NUMBER: builtins.int
+    RECORDED_MS_FIELD_NUMBER: builtins.int
+    WITHOUT_HOLDER_MS_FIELD_NUMBER: builtins.int
+    LONGEST_MS_FIELD_NUMBER: builtins.int
+    GRANTS_FIELD_NUMBER: builtins.int
+    name: builtins.str
+    recorded_ms: builtins.int
+    """The time of the period that its history covers, and the part of it without a holder."""
+    without_holder_ms: builtins.int
+    longest_ms: builtins.int
+    """The longest time in a row without a holder."""
+    grants: builtins.int
+    """The number of grants that began in the period."""
+    def __init__(
+        self,
+        *,
+        name: builtins.str = ...,
+        recorded_ms: builtins.int = ...,
+        without_holder_ms: builtins.int = ...,
+        longest_ms: builtins.int = ...,
+        grants: builtins.int = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["grants", b"grants", "longest_ms", b"longest_ms", "name", b"name", "recorded_ms", b"recorded_ms", "without_holder_ms", b"without_holder_ms"]) -> None: ...
+
+global___ElectionAvailability = ElectionAvailability
 
 @typing.final
 class VerificationDelays(google.protobuf.message.Message):

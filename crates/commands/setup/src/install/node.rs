@@ -47,8 +47,7 @@ pub(super) fn installation(source: &Source, machine: &Machine, options: &Install
     check_addresses(source, &config, is_running)?;
     installation.notes = check_start(source, &config, machine, is_running)?;
 
-    let cause =
-        installed.and_then(|installed| restart_cause(&installed, &text, &installation, machine, has_data));
+    let cause = installed.and_then(|installed| restart_cause(&installed, &text, has_data));
     let on_change = if cause.is_some() { OnChange::Restart } else { OnChange::Reload };
     if is_running && let Some(cause) = cause {
         installation.notes.push(format!("a reload is not enough: {cause}"));
@@ -352,13 +351,7 @@ pub(super) fn access_warnings(machine: &Machine) -> Vec<String> {
 }
 
 /// Returns the first change that a running node does not apply on SIGHUP.
-fn restart_cause(
-    old_text: &str,
-    new_text: &str,
-    installation: &Installation,
-    machine: &Machine,
-    has_data: bool,
-) -> Option<String> {
+fn restart_cause(old_text: &str, new_text: &str, has_data: bool) -> Option<String> {
     let (Ok(old), Ok(new)) = (old_text.parse::<Table>(), new_text.parse::<Table>()) else {
         return Some("the old config file was not valid".into());
     };
@@ -369,22 +362,8 @@ fn restart_cause(
     }
 
     // A reload applies only some edits of venues and accounts.
-    if let (Ok(old), Ok(new)) = (Config::from_toml(old_text), Config::from_toml(new_text))
-        && let Some(edit) = exchanges::needs_restart(&old, &new).into_iter().next()
-    {
-        return Some(edit);
-    }
-
-    // A node reads its passwords once.
-    let passwords = ["redis", "sentinel"].map(|section| new.get(section)?.get("password_file")?.as_str());
-    for file in &installation.files {
-        let is_password =
-            passwords.iter().flatten().any(|name| file.path == Path::new(CONFIG_DIRECTORY).join(name));
-        if is_password && disk::read(&machine.path(&file.path)).ok().flatten().as_ref() != Some(&file.text) {
-            return Some(format!("{} has changed", file.path.display()));
-        }
-    }
-    None
+    let (old, new) = Config::from_toml(old_text).ok().zip(Config::from_toml(new_text).ok())?;
+    exchanges::needs_restart(&old, &new).into_iter().next()
 }
 
 /// Returns the settings without those that SIGHUP reads, and those that a node ignores once it has data.
@@ -392,6 +371,11 @@ fn settings_needing_restart(mut settings: Table, has_data: bool) -> Table {
     settings.retain(|section, _| !matches!(section, "venues" | "accounts" | "notify"));
     if let Some(Value::Table(node)) = settings.get_mut("node") {
         node.retain(|key, _| !matches!(key, "log" | "cluster"));
+    }
+    for section in ["redis", "sentinel"] {
+        if let Some(Value::Table(listener)) = settings.get_mut(section) {
+            listener.remove("old_password_file");
+        }
     }
     if has_data && let Some(Value::Table(access)) = settings.get_mut("access") {
         access.retain(|key, _| !matches!(key, "first_admins" | "first_users"));

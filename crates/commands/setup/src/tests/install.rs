@@ -52,22 +52,26 @@ fn running_node_is_never_restarted() {
     desk.run("notify DIR json=HOME/url --remove slack").unwrap();
     let reloaded = host.install(&desk, "a").unwrap();
     assert_eq!(
-        (reloaded.actions, reloaded.restart_needed),
+        (reloaded.actions.clone(), reloaded.restart_needed),
         (vec!["systemctl reload tenure.service".into()], false)
     );
     assert!(!host.path("etc/tenure/notify/slack.url").exists());
 
-    for (file, from, to) in [("a/node.toml", "\"lan\"", "\"robust\""), ("a/redis.password", "\n", "x\n")] {
-        desk.edit(file, from, to);
-        let edited = host.install(&desk, "a").unwrap();
-        assert!(edited.restart_needed && edited.actions.is_empty(), "{edited:?}");
-        let again = host.install(&desk, "a").unwrap();
-        assert!(again.restart_needed && !again.report.changed, "{again:?}");
-
-        host.systemd.systemctl(&["restart", "tenure.service"]).unwrap();
-        let restarted = host.install(&desk, "a").unwrap();
-        assert!(!restarted.restart_needed && !restarted.report.changed, "{restarted:?}");
+    for step in ["password DIR", "password DIR --finish"] {
+        desk.run(step).unwrap();
+        let rotated = host.install(&desk, "a").unwrap();
+        assert!(!rotated.restart_needed && rotated.actions == reloaded.actions, "{rotated:?}");
     }
+
+    desk.edit("a/node.toml", "\"lan\"", "\"robust\"");
+    let edited = host.install(&desk, "a").unwrap();
+    assert!(edited.restart_needed && edited.actions.is_empty(), "{edited:?}");
+    let again = host.install(&desk, "a").unwrap();
+    assert!(again.restart_needed && !again.report.changed, "{again:?}");
+
+    host.systemd.systemctl(&["restart", "tenure.service"]).unwrap();
+    let restarted = host.install(&desk, "a").unwrap();
+    assert!(!restarted.restart_needed && !restarted.report.changed, "{restarted:?}");
 
     // A node that recovers its log has read its files, and cannot reload.
     host.systemd.is_starting.set(true);

@@ -7,6 +7,7 @@ mod interrupted;
 mod machine;
 mod older;
 mod operator;
+mod password;
 mod rebuild;
 mod rotate;
 
@@ -73,6 +74,7 @@ impl Desk {
             SetupCommand::Create(command) => create::run(&command),
             SetupCommand::Notify(command) => receivers::run(&command),
             SetupCommand::Renew(command) => certificates::renew(&command),
+            SetupCommand::Password(command) => crate::password::run(&command),
             SetupCommand::Move(command) => addresses::run(&command),
             SetupCommand::Replace(command) => replace::run(&command),
             SetupCommand::Rebuild(command) => crate::rebuild::run(&command),

@@ -49,7 +49,10 @@ impl ActivityCounts {
             }
             Activity::CancelRefused { reasons, .. } => self.fenced += u64::from(is_fenced(reasons)),
             Activity::Fenced { .. } => self.fenced += 1,
-            Activity::Position { .. } | Activity::LeaseExpired(_) | Activity::Audit(_) => {}
+            Activity::Position { .. }
+            | Activity::Grant(..)
+            | Activity::LeaseExpired(_)
+            | Activity::Audit(_) => {}
         }
     }
 }

@@ -5,6 +5,7 @@
 //! cause any number of those with the target `refusals`, so `node` limits their repeats.
 
 use domain::Activity;
+use domain::elections::history::Grant;
 use domain::orders::{ClientOrderId, Intent, Order, Reason, Side, Status, explanation};
 use domain::trading::Total;
 use observe::Trace;
@@ -53,6 +54,12 @@ pub(super) fn write(activity: &Activity, trace: Option<Trace>) {
             current_token = current.map(display), code = if current.is_some() { "FENCED" } else { "EXPIRED" }, trace_id,
             "lease request fenced"
         ),
+        Activity::Grant(lease, Grant { holder, token, end: None, .. }) => {
+            info!(target: "leases", %lease, holder, %token, trace_id, "lease granted");
+        }
+        Activity::Grant(lease, Grant { holder, token, end: Some(end), .. }) => {
+            info!(target: "leases", %lease, holder, %token, end = end.as_str(), "grant ended");
+        }
         Activity::LeaseExpired(lease) => {
             warn!(target: "trading", lease = %String::from_utf8_lossy(&lease.name), "lease of a strategy expired");
         }

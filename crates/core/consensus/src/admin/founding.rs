@@ -81,6 +81,7 @@ impl Admin {
         // A new cluster has no history, so no token of a first user can have been revoked.
         let known_tokens = BTreeSet::new();
         self.admit_first_users(&mut first, level, Some(&known_tokens), &cause)?;
+        first.apply(self.shared.options.first_users.additions_to_new_cluster(&cause))?;
         first.apply(begin_epoch)?;
 
         self.found_with(first, cluster_id, founders).await.map(drop)

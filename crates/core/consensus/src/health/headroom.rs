@@ -42,6 +42,10 @@ impl Headroom {
         }
     }
 
+    pub(super) fn full_at(&self) -> usize {
+        self.full_at
+    }
+
     /// Counts the orders that were recorded since the last call, through whichever node.
     pub(super) fn count_orders(&mut self, state: &State) {
         // The id of an order is the serial at which it was recorded, so the new ones are the last.

@@ -8,21 +8,24 @@
 //! | beyond the capacity | why |
 //! |---|---|
 //! | writes in flight | no node knows those of the others |
-//! | exits, stops, and the state of the desk's bots | a full memory must trap no position |
+//! | exits, stops, the state of the desk's bots, and imports | a full memory must trap no position |
 //! | deduplication entries | renewals and deletes need them too; the leader delays commands when their share is used up |
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
+use domain::access::DRILL_LEASE;
 use domain::desk::status;
+use domain::lease_state::IMPORT_HOLDER;
 use domain::{Action, NodeId, State};
 use parking_lot::Mutex;
 
 use super::headroom::{Headroom, Room};
 use crate::ProposeError;
 use crate::limits::{
-    CAPACITY_PARTS_MAX, EXIT_PARTS, IN_FLIGHT_PARTS, MEMORY_BASE_BYTES, MEMORY_PER_STATE_BYTE, OUTCOME_PARTS,
+    CAPACITY_PARTS_MAX, EXIT_PARTS, IN_FLIGHT_PARTS, MEMORY_BASE_BYTES, MEMORY_PER_STATE_BYTE,
+    OPERATOR_PARTS, OUTCOME_PARTS,
 };
 
 /// The size of the state, and what limits it.
@@ -30,6 +33,8 @@ use crate::limits::{
 pub struct MemoryStatus {
     pub state_bytes: usize,
     pub capacity_bytes: usize,
+    /// The room beyond the capacity that is left for the commands of operators.
+    pub operator_room_bytes: usize,
     /// The voter with the least memory, and its limit.
     pub smallest: NodeId,
     pub smallest_limit_bytes: usize,
@@ -96,6 +101,7 @@ impl MemoryGuard {
         MemoryStatus {
             state_bytes: state.size(),
             capacity_bytes: limits.capacity(),
+            operator_room_bytes: limits.operator_room(state),
             smallest: limits.smallest,
             smallest_limit_bytes: limits.of_nodes[&limits.smallest],
         }
@@ -141,6 +147,10 @@ impl Limits {
     /// position and its bot has not used up its part of the headroom. A bot without room for an exit cannot
     /// cancel a stop that its position needs.
     fn passes_while_full(&self, state: &State, action: &Action) -> bool {
+        if is_of_operator(state, action) && self.operator_room(state) > 0 {
+            return true;
+        }
+
         // `ForExits` is the most room. A command gets it if no bot of the desk has sent it, or if there is no
         // headroom yet because only commands in flight fill the memory.
         let room = match self.headroom.as_ref().zip(status::desk_lease_behind(state.desk(), action)) {
@@ -166,8 +176,28 @@ impl Limits {
         }
     }
 
+    /// Returns the rest of the operators' part of the headroom. All of them together count as one more bot.
+    fn operator_room(&self, state: &State) -> usize {
+        let capacity = self.capacity();
+        let full_at = self.headroom.as_ref().map_or(capacity, Headroom::full_at);
+        (full_at + capacity / OPERATOR_PARTS).saturating_sub(state.size().max(full_at))
+    }
+
     fn capacity(&self) -> usize {
         capacity_of(self.of_nodes[&self.smallest])
+    }
+}
+
+/// Returns whether a command acquires the lease of a drill or an import, or writes the imported state.
+fn is_of_operator(state: &State, action: &Action) -> bool {
+    let is_import = |holder: &[u8]| holder.starts_with(IMPORT_HOLDER.as_bytes());
+    match (action, action.state_write()) {
+        (Action::Acquire { key, holder, .. }, _) => *key.name == *DRILL_LEASE.as_bytes() || is_import(holder),
+        (_, Some(write)) => {
+            let lease = state.lease(&write.lease.key(), state.now());
+            lease.ok().flatten().is_some_and(|lease| is_import(&lease.holder))
+        }
+        _ => false,
     }
 }
 

@@ -323,6 +323,11 @@ impl Replica {
         self.shared.access.subscribe()
     }
 
+    /// Returns the keys with room of their own, which can be read without locking the state.
+    pub fn reserved_keys(&self) -> tokio::sync::watch::Receiver<Arc<domain::ReservedKeys>> {
+        self.shared.reserved_keys.subscribe()
+    }
+
     /// Returns when all scripts were last flushed, as far as this node has applied the log. Callers check
     /// their own caches of scripts against it.
     pub fn scripts_flushed(&self) -> Serial {

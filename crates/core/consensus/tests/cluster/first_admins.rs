@@ -26,7 +26,7 @@ fn with_backup_role(byte: u8) -> FirstUsers {
 }
 
 fn first_user(name: &str, role: Role, byte: u8) -> (UserName, FirstUser) {
-    (name.parse().expect("a name"), FirstUser { role, token: TokenHash([byte; 32]) })
+    (name.parse().expect("a name"), FirstUser { role, token: Some(TokenHash([byte; 32])) })
 }
 
 /// Returns three running nodes with [`ADMINS`], before `init`.

@@ -3,6 +3,7 @@
 //! Each applied command is written to the audit history, with the rights of the user before and after it.
 //! `api/src/access` turns a rejection into an error.
 
+use super::DEFAULT_USER;
 use crate::limits::{ACCESS_TOKENS_MAX, NAME_BYTES_MAX, TEXT_BYTES_MAX, USERS_MAX};
 use crate::{
     Access, AccessAction, AccessAnswer, AccessToken, Credential, Rights, Role, Serial, User, UserName,
@@ -33,6 +34,15 @@ impl Access {
         let changed = AccessAnswer::Changed(true);
         match action {
             AccessAction::AddUser { user, rights, .. } => {
+                // Scripts for earlier versions add the user `default`, which a new set-up has already.
+                let is_placeholder = |old: &User| {
+                    user.as_str() == DEFAULT_USER && old.rights.role == Role::Client && old.rights != *rights
+                };
+                if self.users.get(user).is_some_and(is_placeholder) {
+                    self.users.remove(user);
+                    self.tokens.retain(|_, token| token.user != *user);
+                }
+
                 if self.users.contains_key(user) {
                     return Err(AccessAnswer::Exists);
                 }

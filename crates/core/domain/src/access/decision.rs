@@ -14,6 +14,8 @@ pub enum Subject<'a> {
     Cluster,
     /// A lease, a key, or a channel, by its name.
     Lease(&'a [u8]),
+    /// A name that the desk has as the lease of a strategy.
+    DeskLease(&'a [u8]),
     AllLeases,
     Account(&'a AccountId),
     AllAccounts,
@@ -31,6 +33,7 @@ pub enum Denial {
     Lease {
         name: String,
     },
+    DeskLease,
     AllLeases,
     Account(AccountId),
     AllAccounts,
@@ -45,8 +48,11 @@ pub fn allows(rights: &Rights, permission: Permission, subject: Subject<'_>) -> 
     // The role is enough, so the user's scope of leases and accounts decides.
     match subject {
         Subject::Cluster => Ok(()),
-        Subject::Lease(name) if rights.covers_lease(name) => Ok(()),
-        Subject::Lease(name) => Err(Denial::Lease { name: String::from_utf8_lossy(name).into_owned() }),
+        Subject::DeskLease(_) if rights.role == Role::Client => Err(Denial::DeskLease),
+        Subject::Lease(name) | Subject::DeskLease(name) if rights.covers_lease(name) => Ok(()),
+        Subject::Lease(name) | Subject::DeskLease(name) => {
+            Err(Denial::Lease { name: String::from_utf8_lossy(name).into_owned() })
+        }
         Subject::AllLeases if rights.covers_all_leases() => Ok(()),
         Subject::AllLeases => Err(Denial::AllLeases),
         Subject::Account(account) if rights.covers_account(account) => Ok(()),
@@ -61,6 +67,9 @@ impl fmt::Display for Denial {
         match self {
             Self::Role { has, needs } => write!(f, "this needs the role {needs}, and the user has {has}"),
             Self::Lease { name } => write!(f, "{name:?} begins with none of the user's lease prefixes"),
+            Self::DeskLease => {
+                write!(f, "this is the lease of a strategy, which the role client must not use")
+            }
             Self::AllLeases => write!(f, "this needs a right to all leases"),
             Self::Account(account) => write!(f, "the user has no right to the account {account}"),
             Self::AllAccounts => write!(f, "this needs a right to all accounts"),
@@ -129,6 +138,24 @@ mod tests {
         for subject in [
             Subject::Lease(b"desk/a"),
             Subject::Lease(b"tenure-drill/a"),
+            Subject::AllLeases,
+            Subject::Account(&account),
+            Subject::AllAccounts,
+        ] {
+            assert!(!is_allowed(subject), "{subject:?}");
+        }
+    }
+
+    #[test]
+    fn client_has_nothing_of_the_desk() {
+        let client = Rights { role: Role::Client, accounts: Accounts::All, ..rights(Role::Client) };
+        let is_allowed = |subject: Subject<'_>| allows(&client, Permission::Trade, subject).is_ok();
+        assert!(is_allowed(Subject::Lease(b"leader")));
+
+        let account = "main".parse().unwrap();
+        for subject in [
+            Subject::DeskLease(b"desk/a"),
+            Subject::Lease(DRILL_LEASE.as_bytes()),
             Subject::AllLeases,
             Subject::Account(&account),
             Subject::AllAccounts,

@@ -20,4 +20,4 @@ pub use decision::{Denial, Subject, allows};
 pub use records::Access;
 pub use role::{DRILL_LEASE, Permission, Role};
 pub use token::{AccessToken, Issuer, TokenHash};
-pub use user::{Accounts, LeasePrefix, PasswordHash, Rights, RightsChange, User};
+pub use user::{Accounts, DEFAULT_USER, LeasePrefix, PasswordHash, Rights, RightsChange, User};

@@ -1,8 +1,8 @@
 //! Roles of users, and the permissions that a request can need.
 //!
-//! From viewer to admin, each role includes those before it. The role `backup` stands beside them, so roles
-//! have no order. The table of all requests in the crate `access` gives each request a permission. An unknown
-//! name of a role is refused where it is parsed.
+//! From viewer to admin, each role includes those before it. The roles `backup` and `client` stand beside
+//! them, so roles have no order. The table of all requests in the crate `access` gives each request a
+//! permission. An unknown name of a role is refused where it is parsed.
 
 use std::fmt;
 
@@ -23,10 +23,13 @@ pub enum Role {
     Admin = 3,
     /// Only makes backups and restore drills, and reports them. Has [`DRILL_LEASE`], and no account.
     Backup = 4,
+    /// Reads and writes all keys and leases but those of the desk. Has no account.
+    Client = 5,
 }
 
 impl Role {
-    pub const ALL: [Self; 5] = [Self::Viewer, Self::Trader, Self::Operator, Self::Admin, Self::Backup];
+    pub const ALL: [Self; 6] =
+        [Self::Viewer, Self::Trader, Self::Operator, Self::Admin, Self::Backup, Self::Client];
 
     pub fn name(self) -> &'static str {
         match self {
@@ -35,6 +38,7 @@ impl Role {
             Self::Operator => "operator",
             Self::Admin => "admin",
             Self::Backup => "backup",
+            Self::Client => "client",
         }
     }
 
@@ -85,12 +89,12 @@ impl Permission {
 
     /// Returns the roles that have the permission, beginning with [`Self::least_role`].
     fn roles(self) -> &'static [Role] {
-        use Role::{Admin, Backup, Operator, Trader, Viewer};
+        use Role::{Admin, Backup, Client, Operator, Trader, Viewer};
         match self {
-            Self::Open | Self::Connect => &[Viewer, Trader, Operator, Admin, Backup],
-            Self::Read => &[Viewer, Trader, Operator, Admin],
-            Self::HoldLease => &[Trader, Operator, Admin, Backup],
-            Self::Trade => &[Trader, Operator, Admin],
+            Self::Open | Self::Connect => &[Viewer, Trader, Operator, Admin, Backup, Client],
+            Self::Read => &[Viewer, Trader, Operator, Admin, Client],
+            Self::HoldLease => &[Trader, Operator, Admin, Backup, Client],
+            Self::Trade => &[Trader, Operator, Admin, Client],
             Self::RecordJob => &[Operator, Admin, Backup],
             Self::Operate => &[Operator, Admin],
             Self::BackUp => &[Backup, Admin],

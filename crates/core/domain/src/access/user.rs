@@ -1,7 +1,7 @@
 //! Users: their role, the leases and accounts in their scope, and the hash of their password.
 //!
-//! A user without a scope may use no lease and no account. The roles `admin` and `backup` ignore the scope.
-//! Invalid texts are refused where they are parsed; a change that exceeds a limit is refused by
+//! A user without a scope may use no lease and no account. The roles `admin`, `backup` and `client` ignore
+//! the scope. Invalid texts are refused where they are parsed; a change that exceeds a limit is refused by
 //! `State::apply`.
 
 use std::collections::BTreeSet;
@@ -15,6 +15,9 @@ use crate::limits::{
     USER_LEASE_PREFIXES_MAX,
 };
 use crate::{AccountId, Role, Serial};
+
+/// Name of the user as which the password in a node's config file logs in.
+pub const DEFAULT_USER: &str = "default";
 
 /// Beginning of the names of leases and keys that a user may use. The empty one stands for all names.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -110,10 +113,12 @@ impl Rights {
         Self { role, leases: BTreeSet::new(), accounts: Accounts::default() }
     }
 
+    /// Whether the scope has this name. The role `client` has it only while the desk does not use it.
     pub fn covers_lease(&self, name: &[u8]) -> bool {
         match self.role {
             Role::Admin => true,
             Role::Backup => name == DRILL_LEASE.as_bytes(),
+            Role::Client => name != DRILL_LEASE.as_bytes(),
             Role::Viewer | Role::Trader | Role::Operator => {
                 self.leases.iter().any(|prefix| prefix.covers(name))
             }
@@ -121,12 +126,12 @@ impl Rights {
     }
 
     pub fn covers_all_leases(&self) -> bool {
-        self.covers_lease(b"")
+        self.role != Role::Client && self.covers_lease(b"")
     }
 
     pub fn covers_account(&self, account: &AccountId) -> bool {
         match (self.role, &self.accounts) {
-            (Role::Backup, _) => false,
+            (Role::Backup | Role::Client, _) => false,
             (Role::Admin, _) | (_, Accounts::All) => true,
             (_, Accounts::Named(accounts)) => accounts.contains(account),
         }
@@ -135,7 +140,7 @@ impl Rights {
     pub fn covers_all_accounts(&self) -> bool {
         match self.role {
             Role::Admin => true,
-            Role::Backup => false,
+            Role::Backup | Role::Client => false,
             Role::Viewer | Role::Trader | Role::Operator => self.accounts == Accounts::All,
         }
     }
@@ -220,7 +225,7 @@ impl fmt::Display for Rights {
         let Self { role, leases, accounts } = self;
         write!(f, "{role}")?;
         // These roles ignore the scope.
-        if matches!(role, Role::Admin | Role::Backup) {
+        if matches!(role, Role::Admin | Role::Backup | Role::Client) {
             return Ok(());
         }
 

@@ -66,7 +66,7 @@ impl<'a> DeskView<'a> {
 
     /// Returns whether the configuration names a lease.
     pub(super) fn is_desk_lease(self, name: &LeaseName) -> bool {
-        self.cluster.keys.is_desk_lease(&name.key())
+        self.cluster.keys.reserved().is_desk_lease(&name.key())
     }
 
     /// Returns a reason while the digests of nodes differ and no majority decides: nobody knows then what is

@@ -6,7 +6,8 @@
 //!
 //! A blocked *lock* refuses every other write too. Only a flush removes it earlier, which is an operator's
 //! audited command to release every lease. A key counts as a lock if it was acquired as a lease, if the desk
-//! names it, or if its TTL is short. Any other key is rather a bot's data, which must stay writable.
+//! or an election names it, or if its TTL is short. Any other key is rather a bot's data, which must stay
+//! writable.
 
 use super::{Change, Entry, Keyspace};
 use crate::limits::LOCK_TTL_MS_MAX;
@@ -66,6 +67,6 @@ impl Keyspace {
         let Some(entry) = self.get(key).filter(|entry| entry.is_blocked(epoch)) else { return false };
 
         let has_short_ttl = entry.ttl_ms.is_some_and(|ttl_ms| ttl_ms <= LOCK_TTL_MS_MAX);
-        entry.is_acquired || self.is_desk_lease(key) || has_short_ttl
+        entry.is_acquired || self.reserved.is_named_lease(key) || has_short_ttl
     }
 }

@@ -1,7 +1,9 @@
 //! Read access to the keys and their counts.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
+use super::reserved::ReservedKeys;
 use super::{Entry, KeyCounts, Keyspace};
 use crate::limits::KEYS_MAX;
 use crate::{Guard, Interest, Key, LogTime, Traces};
@@ -29,7 +31,7 @@ impl Keyspace {
         self.entries.is_empty()
     }
 
-    /// Returns whether new keys are refused, except the leases of the desk.
+    /// Returns whether new keys are refused, except the reserved ones.
     pub fn is_full(&self) -> bool {
         self.places_taken() >= KEYS_MAX
     }
@@ -56,12 +58,12 @@ impl Keyspace {
 
     /// Returns the number of keys that count towards [`KEYS_MAX`].
     pub(crate) fn places_taken(&self) -> usize {
-        self.len() - self.desk_lease_count
+        self.len() - self.reserved_count
     }
 
     /// Returns whether there is room for these keys, none of which exists yet.
     pub(crate) fn has_room_for<'a>(&self, new: impl IntoIterator<Item = &'a Key>) -> bool {
-        let places = new.into_iter().filter(|key| !self.desk_leases.contains(key)).count();
+        let places = new.into_iter().filter(|key| !self.reserved.contains(key)).count();
         self.is_room_reserved || places <= KEYS_MAX.saturating_sub(self.places_taken())
     }
 
@@ -92,7 +94,7 @@ impl Keyspace {
         self.memory_bytes
     }
 
-    pub(crate) fn is_desk_lease(&self, key: &Key) -> bool {
-        self.desk_leases.contains(key)
+    pub fn reserved(&self) -> &Arc<ReservedKeys> {
+        &self.reserved
     }
 }

@@ -20,8 +20,8 @@ impl Keyspace {
     pub(crate) fn copy_from(&mut self, source: &Self, key: &Key) {
         let Some(mut entry) = source.get(key).cloned() else { return };
 
-        // The copy has no desk, and must block the desk's leases all the same.
-        entry.is_acquired |= source.is_desk_lease(key);
+        // The copy knows no named leases, and must block them all the same.
+        entry.is_acquired |= source.reserved.is_named_lease(key);
         self.insert(key.clone(), entry);
     }
 

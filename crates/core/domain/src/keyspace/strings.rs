@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::{Change, Keyspace};
 use crate::limits::VALUE_BYTES_MAX;
-use crate::{Answer, ExpireCondition, Expiry, KeyEvent, Refusal, Serial, SetCondition};
+use crate::{Answer, ExpireCondition, Expiry, KeyEvent, Refusal, Serial, SetCondition, Token};
 
 impl Keyspace {
     /// Writes a string if the condition holds, as `SET` does. With `previous` (`GET`), the answer has the
@@ -82,6 +82,19 @@ impl Keyspace {
         let (sum, text) = sum(self.string(&key)?, by)?;
         self.write(change, key, text.into(), Expiry::Keep, KeyEvent::IncrBy)?;
         Ok(Answer::Integer(sum))
+    }
+
+    /// Raises a reserved counter to a token. It keeps a greater number, and a value that is no number.
+    pub(crate) fn raise_counter(&mut self, change: Change, key: Key, token: Token) {
+        if self.integer(&key).is_ok_and(|count| count < token.as_u64().cast_signed()) {
+            let text: Arc<[u8]> = token.to_string().into_bytes().into();
+            self.store(change, key, text.into(), Expiry::Keep, KeyEvent::Set).expect("the expiry stays");
+        }
+    }
+
+    /// Returns the integer at a key, or 0 if the key is absent.
+    pub(crate) fn integer(&self, key: &Key) -> Result<i64, Refusal> {
+        sum(self.string(key)?, 0).map(|(integer, _)| integer)
     }
 
     /// Returns a string and removes its key, as `GETDEL` does.

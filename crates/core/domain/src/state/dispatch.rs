@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use planted::Bug;
 
-use super::State;
+use super::{State, elections};
 use crate::desk::{self, bots};
 use crate::keyspace::Change;
 use crate::limits::{CHANNEL_BYTES_MAX, DATABASES, KEYS_PER_COMMAND_MAX, MESSAGE_BYTES_MAX};
@@ -92,6 +92,7 @@ impl State {
             Action::Trading(action) => Answer::Trading(Box::new(self.trading_action(at, *action)?)),
             Action::Bot(action) => self.bot_action(at, *action)?,
             Action::Access(action) => self.access_action(at, *action)?,
+            Action::Election(action) => elections::apply(self, at, *action)?,
 
             Action::Members { voters, learners } => {
                 let before = self.members.voters.len();
@@ -167,7 +168,7 @@ impl State {
 
         let answer = desk::apply::apply_trading(&mut self.desk_mut(at), action)?;
         if let TradingAnswer::Configured { .. } = answer {
-            self.name_desk_leases();
+            elections::follow_names(self);
             self.recorder().follow_bot_gaps(GrantEnd::Ordinary);
         }
         Ok(answer)
@@ -222,6 +223,7 @@ impl State {
         self.recorder().record_halts();
         if is_new && term == at.term {
             self.clock.learn_wall_time(term, wall_ms);
+            elections::follow_clock(self);
         }
         is_new
     }

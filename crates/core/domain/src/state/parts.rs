@@ -1,9 +1,10 @@
 //! Joins the parts of the state, none of which can change another: lends each one what it needs, and passes
 //! the changes of one on to the others.
 
-use super::State;
+use super::{State, elections};
 use crate::audit_trail::AuditTrail;
 use crate::desk::{self, Cluster, Context, DeskMut};
+use crate::elections::history::End;
 use crate::keyspace::Change;
 use crate::monitoring::Recorder;
 use crate::trading::lease_loss::GrantEnd;
@@ -36,20 +37,22 @@ impl State {
 
 // Changes that concern several parts.
 impl State {
-    /// Gives the keyspace the names of the desk's leases, so that it keeps room for them and notes their
-    /// changes.
-    pub(super) fn name_desk_leases(&mut self) {
-        if self.clock.level >= level::RISK_RULES {
-            let strategies = self.trading().configuration.strategies();
-            let leases = strategies.map(|strategy| strategy.lease.key()).collect();
-            self.keys.set_desk_leases(leases);
-        }
-    }
-
-    /// Passes on the changes of the desk's leases, which any command on keys can grant or free. `end` is the
+    /// Passes on the changes of the named leases, which any command on keys can grant or free. `end` is the
     /// way in which the last command frees one.
-    pub(super) fn follow_desk_leases(&mut self, at: Position, end: GrantEnd) {
-        let changed = self.keys.take_changed_desk_leases();
+    pub(super) fn follow_leases(&mut self, at: Position, end: GrantEnd) {
+        let mut changed = self.keys.take_changed_reserved();
+        if changed.is_empty() {
+            return;
+        }
+
+        let recorded_end = match end {
+            GrantEnd::Ordinary => End::Released,
+            GrantEnd::Failure => End::Failed,
+            GrantEnd::Expiry => End::Expired,
+        };
+        elections::follow_keys(self, &changed, recorded_end);
+
+        changed.retain(|key| self.keys.reserved().is_desk_lease(key));
         if !changed.is_empty() {
             desk::apply::follow_leases(&mut self.desk_mut(at), &changed, end);
             self.recorder().follow_bot_gaps(end);
@@ -76,7 +79,7 @@ impl State {
         if self.clock.level >= level::TRACED_FROM_START {
             self.keys.trace(self.clock.serial);
         }
-        self.name_desk_leases();
+        elections::follow_names(self);
         desk::apply::follow_level(&mut self.desk_mut(at), before, wall_ms);
 
         // This does nothing if the new level is still too low.
@@ -98,6 +101,7 @@ impl State {
     ) {
         self.clock.epoch = self.clock.epoch.max(after).next(share);
         self.keys.block_leases(change);
+        elections::follow_epoch(self, Change { epoch: self.clock.epoch, ..change });
         desk::apply::follow_epoch(&mut self.desk_mut(at), wall_ms);
 
         self.recorder().note_new_epoch(share);

@@ -15,14 +15,18 @@ use crate::monitoring::Monitor;
 use crate::orders::table::Orders;
 use crate::trading::Trading;
 use crate::{
-    Access, Checkpoint, Entry, Epoch, Event, FeatureLevel, Guard, HistoryRecord, Integrity, Interest, Key,
-    Lease, LogTime, Members, NodeId, Refusal, Scripts, SealedHistory, Serial, Tenure,
+    Access, Checkpoint, Elections, Entry, Epoch, Event, FeatureLevel, Guard, HistoryRecord, Integrity,
+    Interest, Key, Lease, LogTime, Members, NodeId, Refusal, Scripts, SealedHistory, Serial, Tenure,
 };
 
 // Parts.
 impl State {
     pub fn keys(&self) -> &Keyspace {
         &self.keys
+    }
+
+    pub fn elections(&self) -> &Arc<Elections> {
+        &self.elections
     }
 
     pub fn lease_states(&self) -> &LeaseStates {

@@ -42,12 +42,12 @@ impl State {
         }
     }
 
-    /// Returns whether actions would make their keys take more memory, by trying them on a copy. The leases
-    /// of the desk never count, so that a full memory locks no bot out.
+    /// Returns whether actions would make their keys take more memory, by trying them on a copy. Reserved
+    /// keys never count, so that a full memory locks no bot out.
     fn enlarges_keys(&self, actions: &[Action]) -> bool {
         let keys = BTreeSet::from_iter(actions.iter().flat_map(Action::changed_keys));
         let memory_in = |state: &State| -> usize {
-            let counted = keys.iter().filter(|key| !self.keys.is_desk_lease(key));
+            let counted = keys.iter().filter(|key| !self.keys.reserved().contains(key));
             counted.filter_map(|key| Some(state.get(key)?.memory_bytes(key))).sum()
         };
 
@@ -61,7 +61,7 @@ impl State {
             // A refusal here proves nothing: the leader can accept an expiry that is out of range by this
             // node's clock. So assume growth.
             if matches!(scratch.run(action), Answer::Refused(_)) {
-                return keys.iter().any(|key| !self.keys.is_desk_lease(key));
+                return keys.iter().any(|key| !self.keys.reserved().contains(key));
             }
         }
         memory_in(scratch.state()) > memory_in(self)

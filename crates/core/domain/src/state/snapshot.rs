@@ -3,7 +3,7 @@
 //! `consensus` keeps an applied copy on disk from these, sends snapshots to other nodes, and compares digests
 //! between them. An image whose digest differs from the recorded one is refused.
 
-use super::State;
+use super::{State, elections};
 use crate::change_tracker::Tracked;
 use crate::changes::{Changes, RowCounts, TakenChanges};
 use crate::clock::Clock;
@@ -31,6 +31,7 @@ impl State {
         self.desk.feed(&mut hasher);
         self.access.feed(&mut hasher);
         self.reliability.feed(&mut hasher);
+        self.elections.feed(&mut hasher);
 
         // Older builds compute the same digest until the level is raised.
         if self.clock.level.is_recorded() {
@@ -58,6 +59,7 @@ impl State {
             lease_states: self.lease_states.iter().map(|(key, value)| (key.clone(), value.clone())).collect(),
             access: (*self.access).clone(),
             reliability: (*self.reliability).clone(),
+            elections: (*self.elections).clone(),
             ..self.image_without_rows()
         };
         let tombstones = self.desk.freeze(&mut image);
@@ -95,6 +97,7 @@ impl State {
             history: History::restored(image.sealed, image.tail, image.chain),
             access: Tracked::new(image.access),
             reliability: Tracked::new(image.reliability),
+            elections: Tracked::new(image.elections),
             ..Self::default()
         };
 
@@ -102,7 +105,7 @@ impl State {
         for (key, value) in image.lease_states {
             state.lease_states.insert(key, value);
         }
-        state.name_desk_leases();
+        elections::reserve_keys(&mut state);
 
         // In the order in which they were made, so that outcomes that expire together are stored together.
         let mut outcomes = image.outcomes;
@@ -132,6 +135,7 @@ impl State {
         self.desk.track_changes(everything);
         self.access.track(everything);
         self.reliability.track(everything);
+        self.elections.track(everything);
     }
 
     /// Returns the size of what [`State::take_changes`] would return.
@@ -147,6 +151,7 @@ impl State {
         self.desk.add_to(&mut extent);
         self.access.add_to(&mut extent);
         self.reliability.add_to(&mut extent);
+        self.elections.add_to(&mut extent);
         extent
     }
 
@@ -171,6 +176,7 @@ impl State {
             lease_states: lease_states.touched.take().with_rows(|key| lease_states.get(key).cloned()),
             access: self.access.take().cloned(),
             reliability: self.reliability.take().cloned(),
+            elections: self.elections.take().cloned(),
             counts: RowCounts {
                 keys: keys.len(),
                 outcomes: outcomes.len(),

@@ -25,6 +25,7 @@ use wire::{Payload, log};
 
 mod access;
 mod bots;
+pub(crate) mod elections;
 pub(crate) mod futures;
 pub(crate) mod journal;
 pub(crate) mod orders;
@@ -469,6 +470,7 @@ pub(crate) fn image() -> BoxedStrategy<Image> {
         vec(orders::tombstone(), 0..4),
         access::access(),
         reliability::reliability(),
+        elections::elections(),
         bots::lease_states(),
     );
 
@@ -480,7 +482,8 @@ pub(crate) fn image() -> BoxedStrategy<Image> {
             // Scripts and tombstones must be distinct and ascending.
             let scripts: BTreeMap<Sha1, Script> =
                 scripts.into_iter().map(|script| (script.sha(), script)).collect();
-            let (configured, trading, orders, tombstones, access, reliability, lease_states) = later_rows;
+            let (configured, trading, orders, tombstones, access, reliability, elections, lease_states) =
+                later_rows;
             let tombstones: BTreeMap<StrategyKey, Tombstone> = tombstones.into_iter().collect();
             Image {
                 epoch: Epoch::new(epoch).expect("below 512"),
@@ -513,6 +516,7 @@ pub(crate) fn image() -> BoxedStrategy<Image> {
                 tombstones: tombstones.into_iter().collect(),
                 access: Arc::new(access),
                 reliability: Arc::new(reliability),
+                elections: Arc::new(elections),
             }
         })
         .boxed()

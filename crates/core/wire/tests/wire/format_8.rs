@@ -1,4 +1,4 @@
-//! Format 8: the commands on the journal, on stand-in stops and on suspensions.
+//! Format 8: the commands on the journal, on stand-in stops, on suspensions and on elections.
 
 use domain::orders::command::{OrderAction, StandIn};
 use domain::{Action, Command, FeatureLevel, LogTime, Stamp};
@@ -11,6 +11,7 @@ fn new_action() -> impl Strategy<Value = Action> {
     prop_oneof![
         1 => crate::any::trading::suspension_action().prop_map(|action| Action::Trading(Box::new(action))),
         9 => crate::any::journal::action().prop_map(|action| Action::Trading(Box::new(action))),
+        1 => crate::any::elections::action(),
         1 => stand_in.prop_map(|action| Action::Order(Box::new(action))),
     ]
 }

@@ -50,6 +50,7 @@ guarded! {
         let sees = |account: &str| account.parse().is_ok_and(|account| read_scope.has_account(&account));
         period.get_mut().trading.retain(|row| sees(&row.account));
         period.get_mut().verification.retain(|row| sees(&row.account));
+        period.get_mut().elections.retain(|row| read_scope.has_lease(row.name.as_bytes()));
 
         // A strategy is shown only to a caller who may see all its accounts. Those of a removed strategy are
         // not known any more.

@@ -1,7 +1,7 @@
 //! Rights to leases, for `tenure.v1.LeaseService`. A list shows only leases in the scope of the caller, and
 //! names no other one.
 
-use access::Caller;
+use access::{Caller, ReadScope};
 use domain::LeasePrefix;
 use futures_util::stream::BoxStream;
 use tonic::{Request, Response, Status};
@@ -20,6 +20,8 @@ guarded! {
         write_state(WriteStateRequest, signs reason) -> WriteStateResponse = |guard, request| guard.lease(&request.name);
         report_holder(ReportHolderRequest) -> ReportHolderResponse = |guard, request| guard.lease(&request.name);
         hand_over(HandOverRequest, signs reason) -> HandOverResponse = |guard, request| guard.lease(&request.name);
+        set_election(SetElectionRequest, signs reason) -> SetElectionResponse = |_, _| Ok(());
+        list_grants(ListGrantsRequest) -> ListGrantsResponse = |guard, request| guard.lease(&request.name);
         get(GetRequest) -> GetResponse = |guard, request| guard.lease(&request.name);
     }
 
@@ -30,9 +32,22 @@ guarded! {
         if read_scope.has_all_leases() {
             return self.service.list(request).await;
         }
+        if let ReadScope::BesideDesk(_) = read_scope {
+            let mut page = self.service.list(request).await?;
+            page.get_mut().leases.retain(|lease| read_scope.has_lease(lease.name.as_bytes()));
+            return Ok(page);
+        }
+
         // Without a login there are no prefixes, and the list is empty.
         let prefixes = read_scope.rights().into_iter().flat_map(|rights| &rights.leases);
         self.list_within(request.into_inner(), disjoint(prefixes)).await
+    }
+
+    async fn list_elections(&self, request: Request<v1::ListElectionsRequest>) -> Result<Response<v1::ListElectionsResponse>, Status> {
+        let read_scope = self.gate.read_scope(&Caller::current());
+        let mut listed = self.service.list_elections(request).await?;
+        listed.get_mut().elections.retain(|election| read_scope.has_lease(election.name.as_bytes()));
+        Ok(listed)
     }
 
     async fn watch(&self, request: Request<v1::WatchRequest>) -> Result<Response<Self::WatchStream>, Status> {

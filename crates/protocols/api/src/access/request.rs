@@ -42,6 +42,7 @@ fn role(number: i32, field: &str, faults: &mut RequestErrors) -> Option<Role> {
         v1::UserRole::Operator => Some(Role::Operator),
         v1::UserRole::Admin => Some(Role::Admin),
         v1::UserRole::Backup => Some(Role::Backup),
+        v1::UserRole::Client => Some(Role::Client),
     }
 }
 
@@ -89,6 +90,7 @@ pub(super) fn show_user(access: &Access, name: &UserName, user: &User) -> v1::Us
         Role::Operator => v1::UserRole::Operator,
         Role::Admin => v1::UserRole::Admin,
         Role::Backup => v1::UserRole::Backup,
+        Role::Client => v1::UserRole::Client,
     };
     let (accounts, all_accounts) = match accounts {
         Accounts::All => (Vec::new(), true),

@@ -17,6 +17,7 @@ use wire::v1;
 use super::totals::{Planned, Sums, lost_to_wire};
 use super::{Cluster, job, take_overs, trading_availability, verification};
 use crate::call::{leader_wall_ms, local_header};
+use crate::election;
 use crate::limits::{AVAILABILITY_PERIOD_MS, AVAILABILITY_QUORUM_WAIT};
 use crate::refusal::Reason;
 
@@ -66,6 +67,7 @@ impl Cluster {
         let gaps = state.monitor().bot_gaps().clone();
         let totals = state.monitor().totals().clone();
         let verification = verification::delays(state.trading(), &(from_ms..to_ms), now_ms);
+        let elections = state.elections().clone();
         drop(state);
 
         // The availability of leases is also the base for those of bots and accounts: it has the period and
@@ -87,6 +89,7 @@ impl Cluster {
             .filter_map(|id| take_overs::of(id, gaps.0.get(id), totals.strategies.get(id), &leases))
             .collect();
         Ok(v1::AvailabilityResponse {
+            elections: election::availability(&elections, &leases),
             header,
             quorum,
             jobs,

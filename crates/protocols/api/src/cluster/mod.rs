@@ -27,6 +27,7 @@ use crate::refusal::{Reason, from_admin, from_read, reason_of};
 use crate::venue::{LeaderRelay, LocalVenues, MarginSender};
 use crate::write_id::WriteId;
 
+mod addresses;
 mod availability;
 mod decisions;
 mod gateway;
@@ -69,6 +70,7 @@ pub struct LocalFacts {
     pub set_up_name: Option<String>,
     /// The uses of access tokens at this node, by their ids.
     pub token_uses: BTreeMap<Serial, TokenUse>,
+    pub passwords: Option<v1::PasswordChecksums>,
 }
 
 /// Facts and operations of a node that do not involve the log.
@@ -264,6 +266,7 @@ impl ClusterService for Cluster {
         if member.peer.is_empty() || member.api.is_empty() {
             return Err(Reason::Invalid.status("member: peer and api are required"));
         }
+        addresses::check(&member)?;
         let contact = member_from_wire(member).contact();
         let subject = contact.peer.clone();
         let id = self.change(Change::AddLearner(contact), "member add", subject, reason).await?;
@@ -300,7 +303,9 @@ impl ClusterService for Cluster {
         request: Request<v1::UpdateMemberRequest>,
     ) -> Result<Response<v1::UpdateMemberResponse>, Status> {
         let v1::UpdateMemberRequest { member, reason } = request.into_inner();
-        let new = member_from_wire(member.ok_or_else(|| Reason::Invalid.status("member: missing"))?);
+        let member = member.ok_or_else(|| Reason::Invalid.status("member: missing"))?;
+        addresses::check(&member)?;
+        let new = member_from_wire(member);
         let known = self.replica.members().into_iter().find(|member| member.id == new.id);
         let known = known.ok_or_else(|| from_admin(AdminError::NotFound(new.id)))?;
 

@@ -16,7 +16,7 @@ use crate::account::finding;
 use crate::call::local_header;
 use crate::config::switch::{breaker_state, engaged_switches};
 use crate::limits::QUORUM_WAIT_MAX;
-use crate::{bots, keys, lease_state, risk, standby};
+use crate::{bots, election, keys, lease_state, risk, standby};
 
 impl Cluster {
     /// Waits for the turn of a request that copies the state of trading. With thousands of switches that
@@ -58,6 +58,7 @@ impl Cluster {
                     bots::notes(&state, self.replica.standbys()),
                     Vec::from_iter(lease_state::notes(&state)),
                     keys::notes(&state),
+                    election::notes(&state),
                 ]
                 .concat(),
                 risk::upgrade_effects(&state, (self.wall_ms)()),
@@ -86,6 +87,7 @@ impl Cluster {
             stream_drops,
             set_up_name,
             token_uses,
+            passwords,
         } = self.local.facts();
         let safeguards =
             safeguards::records(&self.replica.local(), set_up_name, &token_uses, (self.wall_ms)());
@@ -122,6 +124,7 @@ impl Cluster {
             short_outages,
             stream_drops,
             safeguards: Some(safeguards),
+            passwords,
             optional_tls: optional_tls.into_iter().map(str::to_owned).collect(),
             clocks: status
                 .clocks
@@ -151,6 +154,7 @@ impl Cluster {
                 memory: Some(v1::StateMemory {
                     state_bytes: status.memory.state_bytes as u64,
                     capacity_bytes: status.memory.capacity_bytes as u64,
+                    import_room_bytes: status.memory.operator_room_bytes as u64,
                     smallest_node: status.memory.smallest.0,
                     smallest_limit_bytes: status.memory.smallest_limit_bytes as u64,
                 }),

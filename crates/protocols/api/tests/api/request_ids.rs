@@ -209,7 +209,9 @@ fn lease_requests() -> Vec<(Method, Vec<u8>)> {
     let renew =
         v1::RenewRequest { name: name.clone(), holder: holder.clone(), token: 1, ..Default::default() };
     let release = v1::ReleaseRequest { name, holder, token: 1, ..Default::default() };
+    let election = v1::SetElectionRequest { name: "leader".into(), reason: reason(), ..Default::default() };
     vec![
+        (Method::LeaseSetElection, election.encode_to_vec()),
         (Method::LeaseAcquire, acquire.encode_to_vec()),
         (Method::LeaseRenew, renew.encode_to_vec()),
         (Method::LeaseRelease, release.encode_to_vec()),

@@ -3,7 +3,7 @@
 /** @import {Answer} from "../api.js" */
 /** @import {AuditRecord, Availability, LeaderChange} from "../types.js" */
 
-import { MEDIUM_POLL_MS, cluster, get, mayOperate } from "../api.js";
+import { MEDIUM_POLL_MS, cluster, get, hasNoDesk, mayOperate } from "../api.js";
 import { h } from "../dom.js";
 import { NONE, decimal, duration, printable, words } from "../format.js";
 import { badge, bar, facts, filters, moment, pages, panel, table } from "../parts.js";
@@ -25,7 +25,7 @@ export function history(query) {
     panel("Error budget, 30 days", period, (body) => [budget(body), !body.quorum && h("p", {}, LASTING)]),
     panel("Failovers", changes, failovers, legend),
     h("div.columns", {}, panel("Outages", period, outages), panel("Drills and backups", period, jobs)),
-    mayOperate() ? audits(query) : h("p.faint", {}, "The history of circuit breakers and the audit history need the role operator."),
+    mayOperate() ? audits(query) : h("p.faint", {}, "The audit history needs the role operator."),
   ];
 }
 
@@ -127,5 +127,5 @@ function audits(query) {
       empty,
     );
   const tools = [filters("history", query, [["action", "Action begins with"]]), ...pages("history", query, all, "before")];
-  return [panel("Circuit breakers", breakers, list("No recent change.")), panel("Audit history", all, list("No record matches."), tools)];
+  return [!hasNoDesk() && panel("Circuit breakers", breakers, list("No recent change.")), panel("Audit history", all, list("No record matches."), tools)];
 }

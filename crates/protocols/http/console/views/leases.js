@@ -8,6 +8,7 @@ import { get, isStale } from "../api.js";
 import { h } from "../dom.js";
 import { NONE, duration, printable } from "../format.js";
 import { ROWS_MAX, action, bar, filters, pages, panel, table } from "../parts.js";
+import { elections, holders } from "./elections.js";
 
 /** @param {URLSearchParams} query */
 export function leases(query) {
@@ -32,7 +33,13 @@ export function leases(query) {
       ],
       query.size ? "No held lease matches." : "No lease is held.",
     );
-  return [filters("leases", query, [["prefix", "Name begins with"]]), panel("Leases", answer, list, pages("leases", query, answer, "after"))];
+  const shown = query.get("history");
+  return [
+    filters("leases", query, [["prefix", "Name begins with"]]),
+    panel("Leases", answer, list, pages("leases", query, answer, "after")),
+    elections(),
+    shown && holders(shown),
+  ];
 }
 
 /** @param {Lease} lease */

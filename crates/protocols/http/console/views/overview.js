@@ -4,11 +4,12 @@
 /** @import {Cluster, Desk, KillSwitch, Member, Order, Overview} from "../types.js" */
 
 import { drain, leftOpen, releaseKillSwitch, setBreaker, setMode, transferLeadership } from "../actions.js";
-import { MEDIUM_POLL_MS, cluster, desk, get, isStale } from "../api.js";
+import { MEDIUM_POLL_MS, cluster, desk, get, hasNoDesk, isStale } from "../api.js";
 import { h } from "../dom.js";
 import { NONE, counted, decimal, printable, words } from "../format.js";
 import { ROWS_FIRST, ROWS_MAX, action, address, badge, facts, label, moment, panel, table, usage } from "../parts.js";
 import { charts } from "./charts.js";
+import { elections } from "./elections.js";
 import { latestOrders } from "./orders.js";
 import { runbookOf } from "./runbook.js";
 import { figure, today } from "./today.js";
@@ -34,18 +35,23 @@ export function overview(query) {
   /** @type {Answer<Overview>} */
   const figures = get("api/v1/overview", {}, POLL_MS);
   const names = state.body?.verdicts.map(({ account }) => account) ?? [];
-  // A cluster that serves only leases has nothing for a trader.
+  // A desk without accounts has nothing for a trader.
   const isEmpty = Boolean(state.body) && names.length === 0;
   const list = (/** @type {Cluster} */ body) => [
     accounts(body, configuration, isKnown, isStale(figures) ? undefined : figures.body),
     !configuration && !isEmpty && h("p.faint", {}, ONLY_GATEWAY),
   ];
-  return [
-    ...(isEmpty ? [] : [...today(figures), charts(query, names), latestOrders()]),
-    panel("Accounts", withDesk, list, action("Set mode", "of a scope", () => setMode())),
+  const ofCluster = [
     Boolean(state.body?.problems.length) && panel("Problems", state, problems),
     hasSwitches && panel("Switches", state, switches),
     panel("Cluster", state, (body) => [quorum(body), nodes(body)]),
+  ];
+  if (hasNoDesk()) return [elections(), ...ofCluster];
+
+  return [
+    ...(isEmpty ? [] : [...today(figures), charts(query, names), latestOrders()]),
+    panel("Accounts", withDesk, list, action("Set mode", "of a scope", () => setMode())),
+    ...ofCluster,
     panel("Exchanges", state, (body) => exchanges(body, configuration)),
   ];
 }

@@ -17,16 +17,18 @@ const HEAD: &str = "\
 ";
 
 /// The schemas of the answers that the console reads. The schemas of their fields are added.
-const ANSWERS: [&str; 17] = [
+const ANSWERS: [&str; 19] = [
     "AccountMargin",
     "AuditRecord",
     "Availability",
     "Balance",
     "Desk",
     "Diagnosis",
+    "Election",
     "Error",
     "Finding",
     "FlattenPlan",
+    "Grant",
     "LeaderChange",
     "Lease",
     "Login",

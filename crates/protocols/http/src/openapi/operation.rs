@@ -134,6 +134,7 @@ fn path_parameter(path: &str) -> Option<Value> {
         "/livez" => ("The name of a check.", text("local_read")),
         "/readyz" => ("The name of a check.", text("member")),
         "/leases" => ("The name of the lease: 1 to 1024 bytes. Write a `/` as `%2F`.", text("hedger")),
+        "/elections" => ("The key of the election: 1 to 1024 bytes. Write a `/` as `%2F`.", text("leader")),
         "/orders" => ("The `order_id` or the `client_order_id`.", text("1819")),
         "/trading" | "/kill-switches" | "/modes" => (
             "`all`, `venue:NAME`, `account:NAME`, `strategy:NAME`, `trader:NAME` or `symbol:NAME`.",

@@ -17,7 +17,8 @@ const FILES: &[(&str, &str)] = embed![
     "main.js" "api.js" "reader.js" "worker.js" "frame.js" "banners.js" "dialog.js" "actions.js"
     "chart.js" "axes.js" "parts.js" "amounts.js" "decimal.js" "dom.js" "format.js"
     "views/overview.js" "views/today.js" "views/charts.js" "views/orders.js" "views/order.js" "views/positions.js"
-    "views/statement.js" "views/leases.js" "views/history.js" "views/runbook.js" "views/login.js"
+    "views/statement.js" "views/leases.js" "views/elections.js" "views/history.js" "views/runbook.js"
+    "views/login.js"
 ];
 
 /// A desk's machines may not reach the internet, so the runbooks come with the program.

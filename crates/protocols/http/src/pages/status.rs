@@ -34,7 +34,9 @@ pub(crate) async fn show(
 
     let desk = replica.local().trading().configuration.clone();
     let mut rows = row("Leases", condition::leases(&diagnosis));
-    rows += &row("Trading", condition::trading(&diagnosis));
+    if desk.accounts().next().is_some() {
+        rows += &row("Trading", condition::trading(&diagnosis));
+    }
     for venue in desk.venues().map(|venue| venue.id.to_string()) {
         // The name of a venue has no character that HTML treats specially.
         rows += &row(&format!("Exchange {venue}"), condition::exchange(&diagnosis, &venue));

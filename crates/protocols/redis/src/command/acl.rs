@@ -88,7 +88,7 @@ impl Described {
 
         // Redis marks a pattern of keys with `~`, and one of channels with `&`.
         let patterns = |sign: char| {
-            if user.rights.covers_all_leases() {
+            if user.rights.covers_all_leases() || *role == Role::Client {
                 return format!("{sign}*");
             }
             let patterns: Vec<_> =
@@ -101,7 +101,7 @@ impl Described {
             channels: patterns('&'),
             commands: match role {
                 Role::Viewer => "-@all +@read +@connection",
-                Role::Trader => "-@all +@read +@write +@connection +@scripting",
+                Role::Trader | Role::Client => "-@all +@read +@write +@connection +@scripting",
                 Role::Operator | Role::Admin => "+@all",
                 Role::Backup => "-@all +@connection",
             },

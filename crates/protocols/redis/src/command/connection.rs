@@ -3,8 +3,8 @@
 //! The Sentinel has `HELLO`, `AUTH` and `PING` too. After a wrong password the client gets `WRONGPASS` and
 //! stays connected, and the node logs a warning.
 
-use access::gate::DEFAULT_USER;
 use access::{Login, PasswordCheck, Proof, Verdict, Verification};
+use domain::access::DEFAULT_USER;
 use domain::limits::DATABASES;
 
 use super::{Call, client};
@@ -101,17 +101,14 @@ fn authenticate(
 ) -> Result<Option<Verification>, Error> {
     let node = call.node;
     let gate = &node.options.gate;
-    let node_password = &node.options.password;
+    let of_node = &node.options.passwords;
     let is_default = user.is_none_or(|user| user == DEFAULT_USER.as_bytes());
     let name = user.map_or(DEFAULT_USER.into(), String::from_utf8_lossy);
 
     // A client may read the same file as the node, and keep its byte order mark.
     let unmarked = text::file::without_mark(password);
     // The password in the config file comes first, so that a node can always be reached with it.
-    if let Some(expected) = node_password
-        && is_default
-        && equal_in_constant_time(expected.as_bytes(), unmarked)
-    {
+    if is_default && of_node.accept(unmarked) {
         let login = DEFAULT_USER.parse().map(|user| Login { user, proof: Proof::NodePassword });
         call.session.log_in(login.ok());
         return Ok(None);
@@ -120,9 +117,9 @@ fn authenticate(
     // If neither the cluster nor the node has a password for this user, the replies are those of a Redis
     // without `requirepass`: `AUTH password` is an error, and `AUTH default password` always succeeds.
     let Some(login) = gate.password_login(&name) else {
-        return match node_password {
-            None if user.is_none() => Err(Error::NoPasswordConfigured),
-            None if is_default => {
+        return match of_node.are_required() {
+            false if user.is_none() => Err(Error::NoPasswordConfigured),
+            false if is_default => {
                 // `None` is the default user, who has no rights of its own.
                 call.session.log_in(None);
                 Ok(None)
@@ -161,11 +158,6 @@ fn wrong_password(call: &Call<'_>) -> Error {
     call.node.metrics.authentication_failures.add(1);
     tracing::warn!(client = %call.session.client.address, "authentication failed: wrong user or password");
     Error::WrongPassword
-}
-
-/// Compares in constant time: the duration reveals at most the length of the password.
-fn equal_in_constant_time(a: &[u8], b: &[u8]) -> bool {
-    a.len() == b.len() && a.iter().zip(b).fold(0, |difference, (a, b)| difference | (a ^ b)) == 0
 }
 
 pub(super) fn select(call: &mut Call<'_>) -> Result<Plan, Error> {

@@ -73,7 +73,7 @@ fn with_flush() -> Options {
 }
 
 fn with_password() -> Options {
-    Options { password: Some("secret".into()), ..Options::default() }
+    Options { passwords: crate::Passwords::new(vec!["secret".into()]), ..Options::default() }
 }
 
 /// Returns options with enforced rights for `root`, an admin, and `bot`, a trader with the keys under

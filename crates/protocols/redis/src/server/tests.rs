@@ -256,7 +256,8 @@ async fn http_request_disconnects_without_reply() {
 
 #[tokio::test]
 async fn unauthenticated_client_has_lower_limits() {
-    let host = Host::new(Options { password: Some("secret".into()), ..Options::default() });
+    let host =
+        Host::new(Options { passwords: crate::Passwords::new(vec!["secret".into()]), ..Options::default() });
     let mut client = host.connect();
     // Before a login a request can have at most 10 arguments.
     client.write_all(b"GET a\r\n*11\r\n").await.unwrap();

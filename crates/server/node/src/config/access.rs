@@ -13,7 +13,7 @@ use rustix::io::Errno;
 use rustix::process::geteuid;
 
 use super::exchange::Secret;
-use super::{Config, ConfigError, Size, password};
+use super::{Config, ConfigError, Size, passwords};
 
 /// Data directory that `deploy/tenure.service` creates and gives to the node's user, also when a disk is
 /// mounted there.
@@ -71,9 +71,9 @@ impl Config {
 
     /// Reads the password files, except those that systemd provides only when it starts the node.
     pub fn check_passwords(&self) -> Result<(), ConfigError> {
-        for file in [&self.redis.password_file, &self.sentinel.password_file].into_iter().flatten() {
+        for (_, file) in self.password_files() {
             if !is_provided_later(file) {
-                password(Some(file))?;
+                passwords::read(file)?;
             }
         }
         Ok(())
@@ -103,12 +103,8 @@ impl Config {
 
     /// Returns the files with passwords and keys, with the names of their settings.
     fn secret_files(&self) -> Vec<(String, PathBuf)> {
-        let passwords = [
-            ("redis.password_file", &self.redis.password_file),
-            ("sentinel.password_file", &self.sentinel.password_file),
-        ];
-        let mut files: Vec<(String, PathBuf)> =
-            passwords.into_iter().filter_map(|(name, path)| Some((name.to_owned(), path.clone()?))).collect();
+        let mut files =
+            Vec::from_iter(self.password_files().map(|(name, path)| (name.to_owned(), path.clone())));
         files.extend(self.tls.keys().map(|(name, path)| (name.to_owned(), path.to_owned())));
         for (id, account) in &self.accounts {
             for (name, secret) in [("api_key", &account.api_key), ("secret", &account.secret)] {

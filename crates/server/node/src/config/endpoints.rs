@@ -39,8 +39,9 @@ pub struct Access {
 pub struct FirstUser {
     /// Role of the user, such as `backup`. The user has no scope.
     pub role: String,
-    /// SHA-256 of its access token.
-    pub token_sha256: String,
+    /// SHA-256 of its access token. The user `default` has none: it logs in with the Redis password, must
+    /// have the role `client`, and is not added by a restore.
+    pub token_sha256: Option<String>,
 }
 
 impl Access {
@@ -66,14 +67,14 @@ impl Config {
 
         let mut users = FirstUsers::default();
         for (name, hash) in first_admins {
-            add_first_user(&mut users, "access.first_admins", name, Role::Admin, hash)?;
+            add_first_user(&mut users, "access.first_admins", name, Role::Admin, Some(hash))?;
         }
         for (name, FirstUser { role, token_sha256 }) in first_users {
             let Some(role) = Role::from_name(role) else {
                 let roles = Role::ALL.map(Role::name).join(", ");
                 return Err(format!("access.first_users.{name}.role must be one of {roles}"));
             };
-            add_first_user(&mut users, "access.first_users", name, role, token_sha256)?;
+            add_first_user(&mut users, "access.first_users", name, role, token_sha256.as_deref())?;
         }
 
         if !users.is_empty() && users.0.values().all(|user| user.role != Role::Admin) {
@@ -111,20 +112,24 @@ fn add_first_user(
     table: &str,
     name: &str,
     role: Role,
-    hash: &str,
+    hash: Option<&str>,
 ) -> Result<(), String> {
     let user: UserName = name.parse().map_err(|why| format!("{table}: {name:?}: {why}"))?;
     let wrong = |why: &str| Err(format!("{table}.{name} {why}"));
 
     // Redis clients with the password of the node log in as this user.
-    if name == access::gate::DEFAULT_USER {
-        return wrong(&format!("would give every Redis client the role {role}; choose another name"));
+    if name == domain::access::DEFAULT_USER {
+        if role != Role::Client || hash.is_some() {
+            return wrong(&format!("would give every Redis client the role {role}; choose another name"));
+        }
+        users.0.insert(user, consensus::FirstUser { role, token: None });
+        return Ok(());
     }
     if users.0.contains_key(&user) {
         return wrong("is in access.first_admins too; remove one of the two");
     }
 
-    let Some(token) = access::token::parse_hex_hash(hash) else {
+    let Some(token) = hash.and_then(access::token::parse_hex_hash) else {
         return wrong(
             "must have the SHA-256 of an access token, as 64 hexadecimal digits: printf %s \"$TOKEN\" | sha256sum",
         );
@@ -132,11 +137,11 @@ fn add_first_user(
     if token == access::token::hash_of("") {
         return wrong("has the SHA-256 of an empty text; hash a token");
     }
-    if users.0.values().any(|other| other.token == token) {
+    if users.0.values().any(|other| other.token == Some(token)) {
         return wrong("has the token of another user; give each its own");
     }
 
-    users.0.insert(user, consensus::FirstUser { role, token });
+    users.0.insert(user, consensus::FirstUser { role, token: Some(token) });
     Ok(())
 }
 
@@ -186,7 +191,7 @@ mod tests {
         let lines =
             |count| String::from_iter((0..count).map(|at: usize| line(&format!("a{at}"), &at.to_string())));
         let admins = first_admins(&lines(FIRST_ADMINS_MAX)).unwrap();
-        assert_eq!(admins.0[&"a1".parse::<UserName>().unwrap()].token, access::token::hash_of("1"));
+        assert_eq!(admins.0[&"a1".parse::<UserName>().unwrap()].token, Some(access::token::hash_of("1")));
 
         for one_more in [line("b", "b"), with_role("b", "backup", "b")] {
             assert!(

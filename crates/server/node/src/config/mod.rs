@@ -21,6 +21,7 @@ mod addresses;
 mod endpoints;
 pub mod exchange;
 pub mod notify;
+mod passwords;
 mod paths;
 mod telemetry;
 mod tls;
@@ -136,8 +137,10 @@ pub struct Addresses {
 #[serde(deny_unknown_fields)]
 pub struct Redis {
     /// File that contains only the password for `AUTH`. With `LoadCredential=` of systemd it is in
-    /// `/run/credentials/tenure.service`.
+    /// `/run/credentials/tenure.service`. SIGHUP applies another password.
     pub password_file: Option<PathBuf>,
+    /// File with a second password that is valid, during a rotation. SIGHUP applies a change.
+    pub old_password_file: Option<PathBuf>,
     /// Allows `FLUSHALL` and `FLUSHDB`, which release every lease at once.
     #[serde(default)]
     pub allow_flush: bool,
@@ -154,11 +157,13 @@ pub struct Sentinel {
     pub master: String,
     /// File that contains only the Sentinel's password.
     pub password_file: Option<PathBuf>,
+    /// As `redis.old_password_file`.
+    pub old_password_file: Option<PathBuf>,
 }
 
 impl Default for Sentinel {
     fn default() -> Self {
-        Self { master: "mymaster".into(), password_file: None }
+        Self { master: "mymaster".into(), password_file: None, old_password_file: None }
     }
 }
 
@@ -470,29 +475,6 @@ impl Config {
             Profile::Wan => Timeouts::wan(self.raft.round_trip.0),
         }
     }
-
-    /// The Redis password, if one is set.
-    pub fn redis_password(&self) -> Result<Option<String>, ConfigError> {
-        password(self.redis.password_file.as_deref())
-    }
-
-    /// Returns the Sentinel password, if one is set.
-    pub fn sentinel_password(&self) -> Result<Option<String>, ConfigError> {
-        password(self.sentinel.password_file.as_deref())
-    }
-}
-
-/// Reads a password: the file without its byte order mark and its last line break.
-fn password(file: Option<&Path>) -> Result<Option<String>, ConfigError> {
-    let Some(file) = file else { return Ok(None) };
-    let text =
-        text::file::read(file).map_err(|source| ConfigError::Unreadable { file: file.to_owned(), source })?;
-    let password = text.trim_end_matches(['\r', '\n']);
-    if password.is_empty() {
-        let why = "the file is empty; write the password into it".into();
-        return Err(ConfigError::Wrong { file: file.to_owned(), why });
-    }
-    Ok(Some(password.to_owned()))
 }
 
 /// Returns the host of HOST:PORT, without the brackets of IPv6.

@@ -44,7 +44,9 @@ impl Config {
     fn paths(&mut self) -> Vec<&mut PathBuf> {
         let mut paths = vec![&mut self.node.data];
         paths.extend(&mut self.redis.password_file);
+        paths.extend(&mut self.redis.old_password_file);
         paths.extend(&mut self.sentinel.password_file);
+        paths.extend(&mut self.sentinel.old_password_file);
         paths.extend(&mut self.telemetry.authority);
         paths.extend(self.tls.paths());
 

@@ -9,6 +9,7 @@ use domain::NodeId;
 use domain::reliability::jobs::JobKind;
 use wire::v1::LatentFaultKind::{Certificate, File, Peer};
 
+use super::elections::ELECTIONS;
 use super::instrument::{Instrument, atomic, by, counter, flag, gauge, histogram, labelled, one, optional};
 use super::listeners::{CONNECTIONS, HTTP, REDIS, REQUESTS};
 use super::{ScrapeData, desk, is_active, machine};
@@ -21,6 +22,7 @@ pub(super) const CATALOGUE: &[&[Instrument]] = &[
     TLS,
     RAFT,
     LEASES,
+    ELECTIONS,
     desk::ORDERS,
     desk::ACCOUNTS,
     desk::VENUES,

@@ -1,15 +1,16 @@
 //! Metrics of this process, for `/metrics` and for OTLP. Their values come from plain counters in the library
 //! crates, which depend on no exporter.
 //!
-//! `catalogue.rs`, `desk.rs` and `listeners.rs` list them. Names, types and labels are an interface for
-//! alerts and dashboards: add to them, never change them. A label has few values: node ids, closed lists and
-//! names of the desk, never names that clients choose.
+//! `catalogue.rs`, `desk.rs`, `elections.rs` and `listeners.rs` list them. Names, types and labels are an
+//! interface for alerts and dashboards: add to them, never change them. A label has few values: node ids,
+//! closed lists and names of the desk or of elections, never names that clients choose.
 //!
 //! Architecture invariant: a scrape waits for no quorum round, so that an isolated node still reports its
 //! state. What it reports about leadership is what this node believes.
 
 mod catalogue;
 mod desk;
+mod elections;
 mod instrument;
 mod listeners;
 mod machine;
@@ -174,6 +175,7 @@ pub(crate) mod tests {
             memory: consensus::MemoryStatus {
                 state_bytes: 0,
                 capacity_bytes: 0,
+                operator_room_bytes: 0,
                 smallest: NodeId(1),
                 smallest_limit_bytes: 0,
             },

@@ -84,6 +84,10 @@ struct Restored {
     rights_enforced: bool,
     /// The codes and nodes whose notifications a silence of the backup mutes.
     silenced: Vec<String>,
+    /// The counters of elections. They continue above `tokens_above`, and all others have gone back.
+    counters_raised: Vec<String>,
+    #[serde(skip)]
+    has_no_desk: bool,
     took_ms: u64,
 }
 
@@ -149,6 +153,8 @@ pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()
     let head = head(id, founders, &replayed, beginning, reason);
     let access = replayed.state.access().clone();
     let silenced = silenced(&replayed.state);
+    let counters_raised = replayed.state.elections().counters().map(ToString::to_string).collect();
+    let has_no_desk = replayed.state.trading().configuration.accounts().next().is_none();
     let response = send(client, head, repository, replayed).await?;
     wait_until_joined(client).await;
 
@@ -168,6 +174,8 @@ pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()
         // A node before 0.4.0 does not report it.
         rights_enforced: access.enforced || response.rights_enforced,
         silenced,
+        counters_raised,
+        has_no_desk,
         took_ms: u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
     };
     Ok(format.one(&restored, table)?)
@@ -220,6 +228,9 @@ fn table(restored: &Restored) -> Table {
         )]);
     }
 
+    for counter in &restored.counters_raised {
+        table.row([format!("the counter {counter} continues above {}", restored.tokens_above)]);
+    }
     for change in &restored.kept_out {
         table.row([change]);
     }
@@ -251,8 +262,14 @@ fn table(restored: &Restored) -> Table {
 fn next_steps(restored: &Restored) -> Vec<String> {
     let mut steps = vec![
         "resolve the lost cluster's open incidents at your pager: they get no end message".to_owned(),
-        "set kill switches and modes from after the backup again: they are lost".to_owned(),
+        format!(
+            "INCR counters have gone back, unless an election names them: if clients fence with one, SET it to {}",
+            restored.tokens_above
+        ),
     ];
+    if !restored.has_no_desk {
+        steps.push("set kill switches and modes from after the backup again: they are lost".to_owned());
+    }
     if !restored.silenced.is_empty() {
         let scopes = restored.silenced.join(", ");
         let list = for_target("`tenure notify silences`");
@@ -265,6 +282,10 @@ fn next_steps(restored: &Restored) -> Vec<String> {
         steps.push("  tenure setup rotate DIR, then the commands that it prints (without a set-up folder: issue new tokens)".to_owned());
     }
 
+    if restored.has_no_desk {
+        steps.push(for_target("end the restore: tenure kill-switch release --reason TEXT"));
+        return steps;
+    }
     steps.push(for_target("check `tenure reconcile report`; give bots their orders back with `tenure order adopt`; then resume trading:"));
     steps.push(for_target("  tenure kill-switch release --reason TEXT"));
     steps

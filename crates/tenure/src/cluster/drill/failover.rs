@@ -58,7 +58,7 @@ struct Turn {
 }
 
 pub async fn run(client: &Client, failover: Failover, format: Format) -> Result<()> {
-    let question = "Move leadership through every node? Orders pause at each change of leader.";
+    let question = "Move leadership through every node? Clients pause at each change of leader.";
     let mut reason = confirmed(client, failover.why.clone(), question).await?;
     if reason.text.trim().is_empty() {
         reason.text = "failover drill".into();
@@ -88,6 +88,7 @@ pub async fn run(client: &Client, failover: Failover, format: Format) -> Result<
         );
     }
 
+    let verb = if cluster.verdicts.is_empty() { "serves" } else { "trades" };
     let mut turns = Vec::new();
     let may_move = steps.first_failed().is_none();
     for node in route.iter().filter(|_| may_move) {
@@ -100,7 +101,7 @@ pub async fn run(client: &Client, failover: Failover, format: Format) -> Result<
             break;
         };
         let Turn { failover_ms, lease_pause_ms, .. } = turn;
-        let message = format!("trades after {failover_ms} ms; the slowest renewal took {lease_pause_ms} ms");
+        let message = format!("{verb} after {failover_ms} ms; the slowest renewal took {lease_pause_ms} ms");
         steps.judge(&name, Ok(message));
         turns.push(turn);
     }

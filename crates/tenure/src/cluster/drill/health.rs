@@ -88,6 +88,8 @@ pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
         | Code::BotMissing
         | Code::BotCrashLoop
         | Code::BotCutOff
+        | Code::ElectionVacant
+        | Code::ElectionFlapping
         | Code::OrdersUnclaimed
         | Code::StateUnsaved
         | Code::StateNearlyFull

@@ -39,10 +39,13 @@ pub async fn fencing(client: &Client, token: u64, live_token: u64) -> Result<Str
         let message = format!("the first token {token} is not above token {live_token} of the live cluster");
         return Err(failed(message, "tenure backup run DIR; until then a restore needs --tokens-above"));
     }
-    if diagnose(client).await.map_err(failure_of)?.kill_switches.is_empty() {
+    let restored = diagnose(client).await.map_err(failure_of)?;
+    if restored.kill_switches.is_empty() {
         return Err(failed("the restored cluster has no kill switch engaged", VERIFY));
     }
-    Ok(format!("the first token {token} is above token {live_token} of the live cluster; trading is stopped"))
+
+    let of_desk = if restored.verdicts.is_empty() { "" } else { "; trading is stopped" };
+    Ok(format!("the first token {token} is above token {live_token} of the live cluster{of_desk}"))
 }
 
 /// Checks that all nodes have the same state at one position of the log.

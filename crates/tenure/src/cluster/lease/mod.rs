@@ -74,6 +74,11 @@ pub enum Lease {
     },
     /// List all leases.
     List,
+    /// Show the last holders of an election or of a strategy's lease, and why each has lost it.
+    History {
+        /// Name of the lease.
+        name: String,
+    },
     /// Show a lease now and after each change. Continues when nodes fail.
     Watch {
         /// Name of the lease.
@@ -177,6 +182,7 @@ pub async fn run(client: &Client, lease: Lease, format: Format) -> Result<()> {
             Ok(())
         }
         Lease::List => list(client, format).await,
+        Lease::History { name } => super::election::history(client, name, format).await,
         Lease::Watch { name } => watch(client, name, format).await,
         Lease::HandOver(arguments) => hand_over::run(client, arguments, format).await,
         Lease::State(state) => state::run(client, state, format).await,

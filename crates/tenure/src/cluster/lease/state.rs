@@ -126,7 +126,7 @@ pub(super) async fn run(client: &Client, state: State, format: Format) -> Result
         State::Export { name } => export(client, name).await,
         State::Import { name, file, why } => {
             let entries = read_export(&file)?;
-            require_memory_for(client, &entries).await?;
+            require_memory_for(client, &name, &entries).await?;
             let question =
                 format!("Replace all state of {name} by the {} values of {}?", entries.len(), file.display());
             replace(client, &name, entries, confirmed(client, why, &question).await?, format).await
@@ -266,16 +266,22 @@ fn read_export(file: &Path) -> Result<Vec<v1::StateEntry>> {
     }
 }
 
-/// Fails unless an import fits beside the present state. A refusal midway would leave the lease with neither
+/// Fails unless an import fits in place of the present state. A refusal midway would leave the lease with neither
 /// its old values nor the new.
-async fn require_memory_for(client: &Client, entries: &[v1::StateEntry]) -> Result<()> {
+async fn require_memory_for(client: &Client, name: &str, entries: &[v1::StateEntry]) -> Result<()> {
     let sizes = entries.iter().map(|entry| domain::lease_state::size_of(&entry.key, entry.value()));
     let needed = sizes.sum::<usize>() as u64;
+
+    let request = v1::ReadStateRequest { name: name.into(), limit: 1, ..Default::default() };
+    let replaced = client.read_state(request).await?.size_bytes;
 
     // Every node holds the whole state, so the one with the least room decides.
     let statuses = client.statuses(Duration::ZERO).await;
     let memories = statuses.into_iter().filter_map(|(_, status)| status.ok()?.node?.memory);
-    let free = memories.map(|memory| memory.capacity_bytes.saturating_sub(memory.state_bytes)).min();
+    let room = |memory: v1::StateMemory| {
+        (memory.capacity_bytes + replaced).saturating_sub(memory.state_bytes) + memory.import_room_bytes
+    };
+    let free = memories.map(room).min();
     let Some(free) = free.filter(|free| needed > *free) else { return Ok(()) };
 
     let message = format!(
@@ -296,7 +302,7 @@ async fn replace(
     format: Format,
 ) -> Result<()> {
     client.require_state_level("the state of a lease").await?;
-    let holder = format!("tenure lease state ({})", actor());
+    let holder = format!("{} ({})", domain::lease_state::IMPORT_HOLDER, actor());
     let lease = match client.try_acquire(&LeaseOptions::new(name, holder, TTL)).await? {
         Acquisition::Granted(lease) => lease,
         Acquisition::Held(held) => {

@@ -27,6 +27,8 @@ pub(super) const TIMELINE_AUDITS_MAX: usize = 500;
 /// Maximum length of an audit record in a timeline, in characters. A change of the desk has thousands.
 pub(super) const EVENT_CHARS_MAX: usize = 300;
 
+const EFFECT_ON_TRADING: &str = "Effect on trading";
+
 /// The sections that people write, each with its question.
 const QUESTIONS: [(&str, &str); 5] = [
     (
@@ -34,7 +36,7 @@ const QUESTIONS: [(&str, &str); 5] = [
         "Which conditions of the system allowed this? Describe systems and procedures, not persons.",
     ),
     ("Detection", "Which alert or person noticed it, and when? What would have shown it sooner?"),
-    ("Effect on trading", "Which orders were missed or left open, and what did that cost?"),
+    (EFFECT_ON_TRADING, "Which orders were missed or left open, and what did that cost?"),
     ("Lessons", "What went well, what went badly, and where did luck help?"),
     ("Action items", "For each: what will change, who owns it, and by when?"),
 ];
@@ -146,7 +148,8 @@ impl Incident {
             document.text(&format!("{omitted} later audit records are left out: choose a shorter period."));
         }
 
-        for (heading, question) in QUESTIONS {
+        let applies = |(heading, _): &(&str, &str)| !records.has_no_desk || *heading != EFFECT_ON_TRADING;
+        for (heading, question) in QUESTIONS.into_iter().filter(applies) {
             document.heading(heading);
             document.text(&format!("To be written. {question}"));
         }

@@ -75,6 +75,17 @@ pub(super) fn judge(records: &Records, outages: &[Outage]) -> Vec<Objective> {
     rows.map(|(name, objective, (met, measured))| Objective { name, objective, measured, met }).into()
 }
 
+impl Objective {
+    /// Returns its text for a cluster that serves only leases; `None` if it does not apply to one.
+    pub(super) fn text_without_desk(&self) -> Option<&'static str> {
+        match self.name {
+            "lease_availability" | "restore_time" | "data_loss" => Some(self.objective),
+            "failover_time" => Some("leases again within 30 s of a failure"),
+            _ => None,
+        }
+    }
+}
+
 /// Takes a success back if there is a doubt, and names it. A miss stays a miss.
 fn doubted(verdict: Verdict, doubt: Option<String>) -> Verdict {
     match (verdict, doubt) {

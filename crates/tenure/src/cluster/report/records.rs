@@ -43,6 +43,8 @@ pub(super) struct Records {
     /// The gateway accounts and the open findings, as they are now.
     pub(super) accounts: Vec<v1::GatewayAccount>,
     pub(super) findings: Vec<v1::Finding>,
+    /// The cluster has no account that the caller may see, and had none in the period.
+    pub(super) has_no_desk: bool,
     /// Sentences on what the report lacks.
     pub(super) gaps: Vec<String>,
 }
@@ -103,7 +105,8 @@ pub(super) async fn read(
         client.call_any(|c| async { Client::cluster(c).history(v1::HistoryRequest::default()).await }),
         client.call_any(|c| async { Client::cluster(c).status(v1::StatusRequest::default()).await }),
     )?;
-    let v1::StatusResponse { accounts, findings, node, .. } = status;
+    let v1::StatusResponse { accounts, findings, verdicts, node, .. } = status;
+    let has_no_desk = verdicts.is_empty() && accounts.is_empty() && leases.trading.is_empty();
 
     // Name what the report cannot show, so that a lack of records is not read as a lack of outages.
     let mut gaps = Vec::new();
@@ -120,7 +123,8 @@ pub(super) async fn read(
         gaps.push("Stops of trading are recorded from feature level 6 on: see tenure upgrade status.".into());
     }
 
-    let mut records = Records { leases, tenures: history.tenures, audits: None, accounts, findings, gaps };
+    let mut records =
+        Records { leases, tenures: history.tenures, audits: None, accounts, findings, has_no_desk, gaps };
     if records.cuts_outage() {
         records.gaps.push(
             "The period begins or ends within an outage, which was longer than shown. Widen the period."

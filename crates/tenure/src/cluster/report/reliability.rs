@@ -6,6 +6,7 @@ use domain::reliability::audits::ACCEPTED;
 use serde::Serialize;
 use tenure_json::account::Finding;
 use tenure_json::availability::{AccountAvailability, DayTotal, StrategyAvailability};
+use tenure_json::election::ElectionAvailability;
 use wire::v1;
 
 use super::document::{Document, Markup, duration};
@@ -35,6 +36,7 @@ pub(super) struct Reliability {
     pub(super) uncertain_ms: u64,
     pub(super) trading: Vec<AccountAvailability>,
     pub(super) strategies: Vec<StrategyAvailability>,
+    pub(super) elections: Vec<ElectionAvailability>,
     /// Counts only the outages that were not planned.
     pub(super) time_to_recover: TimeToRecover,
     pub(super) breaker_openings: Option<Vec<BreakerOpening>>,
@@ -45,6 +47,9 @@ pub(super) struct Reliability {
     pub(super) objectives: Vec<Objective>,
     /// Sentences on what the report lacks.
     pub(super) gaps: Vec<String>,
+    /// The document then leaves trading out. The JSON keeps its fields.
+    #[serde(skip)]
+    pub(super) has_no_desk: bool,
 }
 
 #[derive(Serialize)]
@@ -149,6 +154,7 @@ impl Reliability {
             uncertain_ms: leases.uncertain_ms,
             trading: leases.trading.iter().cloned().map(Into::into).collect(),
             strategies: leases.strategies.iter().cloned().map(Into::into).collect(),
+            elections: leases.elections.iter().cloned().map(Into::into).collect(),
             time_to_recover: TimeToRecover::new(&outages, &leases.totals),
             breaker_openings: has_audits.then(|| trading::breaker_openings(records)),
             findings: findings.cloned().map(Finding::from).collect(),
@@ -157,6 +163,7 @@ impl Reliability {
             objectives: objectives::judge(records, &outages),
             outages,
             gaps: records.gaps.clone(),
+            has_no_desk: records.has_no_desk,
         }
     }
 
@@ -176,6 +183,7 @@ impl Reliability {
         document.plot(|| plot::states(&records.leases));
         document.plot(|| plot::error_budget(&records.leases));
 
+        sections::elections(&mut document, self);
         sections::trading(&mut document, self);
         sections::bots(&mut document, self);
 

@@ -2,6 +2,7 @@
 
 use domain::trading::HaltCause;
 use tenure_json::availability::{AccountAvailability, DayTotal, StrategyAvailability, TakeOver, TradingStop};
+use tenure_json::election::ElectionAvailability;
 use wire::v1;
 
 use super::document::{Document, duration, percent};
@@ -46,15 +47,19 @@ pub(super) fn introduction(document: &mut Document, report: &Reliability) {
 }
 
 pub(super) fn objectives(document: &mut Document, report: &Reliability) {
-    let missed = report.objectives.iter().filter(|objective| objective.met == Some(false)).count();
+    let shown = Vec::from_iter(report.objectives.iter().filter_map(|objective| {
+        let text = if report.has_no_desk { objective.text_without_desk()? } else { objective.objective };
+        Some((text, objective))
+    }));
+    let missed = shown.iter().filter(|(_, objective)| objective.met == Some(false)).count();
     if missed > 0 {
-        document.alert(&format!("{missed} of {} objectives missed", report.objectives.len()));
+        document.alert(&format!("{missed} of {} objectives missed", shown.len()));
     }
 
     document.heading("Objectives");
-    let rows = report.objectives.iter().map(|objective| {
+    let rows = shown.iter().map(|(text, objective)| {
         let verdict = objective.met.map_or("not judged", |met| if met { "met" } else { "MISSED" });
-        (objective.met, [objective.objective.into(), verdict.into(), objective.measured.clone()])
+        (objective.met, [(*text).into(), verdict.into(), objective.measured.clone()])
     });
     document.judged_table(["objective", "verdict", "measured"], 1, rows);
 }
@@ -65,7 +70,27 @@ pub(super) fn availability(document: &mut Document, report: &Reliability) {
     document.table(["availability", "up", "down", "unknown"], [row]);
 }
 
+pub(super) fn elections(document: &mut Document, report: &Reliability) {
+    if report.elections.is_empty() {
+        return;
+    }
+
+    document.heading("Elections");
+    let row = |election: &ElectionAvailability| {
+        let ElectionAvailability { name, recorded_ms, without_holder_ms, longest_ms, grants } = election;
+        let [recorded, without_holder, longest] =
+            [*recorded_ms, *without_holder_ms, *longest_ms].map(duration);
+        [name.clone(), recorded, without_holder, longest, grants.to_string()]
+    };
+    let head = ["election", "recorded", "without a holder", "longest", "grants"];
+    document.table(head, report.elections.iter().map(row));
+}
+
 pub(super) fn trading(document: &mut Document, report: &Reliability) {
+    if report.has_no_desk {
+        return;
+    }
+
     document.heading("Availability of trading");
 
     // Only a miss is marked: a share that is high enough proves nothing if records are missing.
@@ -163,8 +188,13 @@ pub(super) fn outages(document: &mut Document, report: &Reliability, leases: &v1
             [outage.at.clone(), duration(outage.duration_ms), cause, accounts.collect::<Vec<_>>().join(", ")];
         (outage.is_late().then_some(false), cells)
     };
-    let head = ["start", "leases down", "cause", "trading again after"];
-    document.judged_table(head, 0, report.outages.iter().map(row));
+    let rows = report.outages.iter().map(row);
+    if report.has_no_desk {
+        let of_leases = rows.map(|(met, [start, down, cause, _])| (met, [start, down, cause]));
+        document.judged_table(["start", "leases down", "cause"], 0, of_leases);
+    } else {
+        document.judged_table(["start", "leases down", "cause", "trading again after"], 0, rows);
+    }
 }
 
 pub(super) fn time_to_recover(document: &mut Document, report: &Reliability) {
@@ -232,6 +262,10 @@ pub(super) fn all_totals(report: &Reliability) -> Vec<(String, &DayTotal)> {
 }
 
 pub(super) fn breakers(document: &mut Document, report: &Reliability) {
+    if report.has_no_desk {
+        return;
+    }
+
     document.heading("Circuit breaker openings");
     let Some(openings) = &report.breaker_openings else { return document.text(WITHOUT_AUDITS) };
     let rows = openings.iter().map(|opening| {
@@ -242,6 +276,10 @@ pub(super) fn breakers(document: &mut Document, report: &Reliability) {
 }
 
 pub(super) fn findings(document: &mut Document, report: &Reliability) {
+    if report.has_no_desk {
+        return;
+    }
+
     document.heading("Findings");
     let open = report.findings.iter().map(|finding| {
         let text = match finding.symbol {

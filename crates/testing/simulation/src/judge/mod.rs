@@ -5,11 +5,12 @@
 //! from `domain`), `parts` (splits an operation into its effects). Then the checkers, each of which works
 //! alone: [`witness`] (replays operations in log order), `order` (whether that order is consistent),
 //! [`search`] (linearizability from times alone), [`leases`] and [`writes`] (named promises, without the
-//! model), [`messages`] (published and received messages), [`orders`] (trading), [`futures`] (a futures
-//! account), [`protection`] (outcomes for positions and their stops). [`verdict`] collects and formats the
-//! violations.
+//! model), [`grants`] (the cluster's history of leases), [`messages`] (published and received messages),
+//! [`orders`] (trading), [`futures`] (a futures account), [`protection`] (outcomes for positions and their
+//! stops). [`verdict`] collects and formats the violations.
 
 pub mod futures;
+pub mod grants;
 pub mod history;
 pub mod leases;
 pub mod messages;

@@ -122,6 +122,18 @@ impl LeaseService for Answers {
         unused()
     }
 
+    async fn set_election(&self, _: Request<v1::SetElectionRequest>) -> Reply<v1::SetElectionResponse> {
+        unused()
+    }
+
+    async fn list_elections(&self, _: Request<v1::ListElectionsRequest>) -> Reply<v1::ListElectionsResponse> {
+        unused()
+    }
+
+    async fn list_grants(&self, _: Request<v1::ListGrantsRequest>) -> Reply<v1::ListGrantsResponse> {
+        unused()
+    }
+
     async fn list(&self, _: Request<v1::ListRequest>) -> Reply<v1::ListResponse> {
         unused()
     }

@@ -2,6 +2,7 @@
 
 mod bad_input;
 mod clients;
+mod declared_election;
 pub(crate) mod differential;
 mod doctor;
 mod election;

@@ -1,0 +1,108 @@
+//! `tenure setup password`: replaces the Redis password of a set-up folder, in two steps.
+//!
+//! After the first step the nodes accept both passwords, so the clients can change at their own pace.
+//! `--finish` withdraws the old one. Both steps can be repeated, also after an interruption: the copy of the
+//! old password in `secrets` is written first and removed last, and marks a rotation that has begun.
+
+use std::path::{Path, PathBuf};
+
+use anyhow::Result;
+use toml_edit::Item;
+
+use crate::folder::{Folder, OPERATOR, SECRETS};
+use crate::node_file::{self, OLD_REDIS_PASSWORD, REDIS_PASSWORD};
+use crate::report::Report;
+use crate::{complete, refusal, shell};
+
+/// The sections of a config file that have a password.
+const LISTENERS: [&str; 2] = ["redis", "sentinel"];
+
+#[derive(clap::Args, Debug)]
+pub struct Password {
+    /// The set-up folder.
+    #[arg(value_name = "DIR")]
+    directory: PathBuf,
+    /// Withdraw the old password, after all clients have the new one.
+    #[arg(long)]
+    finish: bool,
+}
+
+pub(crate) fn run(Password { directory, finish }: &Password) -> Result<Report> {
+    let folder = Folder::open(directory)?;
+    folder.check_node_files()?;
+    let note = if *finish { withdraw_old(&folder)? } else { add_new(&folder)? };
+
+    let mut next = folder.install_commands_of_all()?;
+    next.push(format!("tenure --context {} check health", folder.cluster()));
+    if !finish {
+        let directory = shell::path(folder.directory());
+        next.push(format!(
+            "tenure setup password {directory} --finish   # when all clients have the new one"
+        ));
+    }
+    Ok(folder.report(vec![note], next))
+}
+
+/// Makes a new password, or continues with that of a rotation that has begun. Returns a note.
+fn add_new(folder: &Folder) -> Result<String> {
+    let (present, kept) = (secret(REDIS_PASSWORD), secret(OLD_REDIS_PASSWORD));
+    if folder.read(&kept)?.is_none() {
+        folder.write(&kept, &folder.require(&present)?)?;
+    }
+    let old = folder.require(&kept)?;
+    if folder.require(&present)? == old {
+        folder.write(&present, &(complete::random_hex() + "\n"))?;
+    }
+    let new = folder.require(&present)?;
+
+    // A node's folder keeps the old password valid before it gets the new one.
+    for node in folder.node_names() {
+        folder.write(Path::new(&node).join(OLD_REDIS_PASSWORD), &old)?;
+        edit_listeners(folder, &node, |section| {
+            node_file::set(section, "old_password_file", OLD_REDIS_PASSWORD)
+        })?;
+        folder.write(Path::new(&node).join(REDIS_PASSWORD), &new)?;
+    }
+
+    let for_clients = Path::new(OPERATOR).join(REDIS_PASSWORD);
+    folder.write(&for_clients, &new)?;
+    let file = folder.path(for_clients);
+    Ok(format!("the new password is in {}; give it to the clients once all nodes have it", file.display()))
+}
+
+/// Removes the old password from the folder. Returns a note.
+fn withdraw_old(folder: &Folder) -> Result<String> {
+    // The operator's copy is the last file of the first step.
+    let for_clients = folder.read(Path::new(OPERATOR).join(REDIS_PASSWORD))?;
+    if for_clients.is_some() && for_clients == folder.read(secret(OLD_REDIS_PASSWORD))? {
+        let next = format!("tenure setup password {}", shell::path(folder.directory()));
+        return Err(refusal("INCOMPLETE", "the first step was interrupted; nothing was changed", &next));
+    }
+
+    for node in folder.node_names() {
+        edit_listeners(folder, &node, |section| {
+            if let Some(settings) = section.as_table_like_mut() {
+                settings.remove("old_password_file");
+            }
+        })?;
+        folder.remove(Path::new(&node).join(OLD_REDIS_PASSWORD))?;
+    }
+    folder.remove(secret(OLD_REDIS_PASSWORD))?;
+    Ok("a node refuses the old password once it has this folder; open connections stay".into())
+}
+
+/// Edits the sections of a node's file that use the folder's password.
+fn edit_listeners(folder: &Folder, node: &str, edit: impl Fn(&mut Item)) -> Result<()> {
+    let mut document = folder.node_file(node)?;
+    for listener in LISTENERS {
+        let file = document.get(listener).and_then(|section| section.get("password_file")?.as_str());
+        if file == Some(REDIS_PASSWORD) {
+            edit(&mut document[listener]);
+        }
+    }
+    folder.write_node_file(node, &document)
+}
+
+fn secret(file: &str) -> PathBuf {
+    Path::new(SECRETS).join(file)
+}
