@@ -30,6 +30,7 @@ pub struct Password {
 pub(crate) fn run(Password { directory, finish }: &Password) -> Result<Report> {
     let folder = Folder::open(directory)?;
     folder.check_node_files()?;
+
     let note = if *finish { withdraw_old(&folder)? } else { add_new(&folder)? };
 
     let mut next = folder.install_commands_of_all()?;
@@ -43,10 +44,25 @@ pub(crate) fn run(Password { directory, finish }: &Password) -> Result<Report> {
     Ok(folder.report(vec![note], next))
 }
 
+/// Continues a rotation that some nodes of a rebuilt folder were in. Returns a note in that case.
+pub(crate) fn resume(folder: &Folder) -> Result<Option<String>> {
+    for node in folder.node_names().iter().map(Path::new) {
+        let Some(old) = folder.read(node.join(OLD_REDIS_PASSWORD))? else { continue };
+        folder.write(secret(OLD_REDIS_PASSWORD), &old)?;
+        folder.write(secret(REDIS_PASSWORD), &folder.require(node.join(REDIS_PASSWORD))?)?;
+        add_new(folder)?;
+
+        let note = "the Redis password was being rotated, so all nodes get both; see `tenure setup password`";
+        return Ok(Some(note.into()));
+    }
+    Ok(None)
+}
+
 /// Makes a new password, or continues with that of a rotation that has begun. Returns a note.
 fn add_new(folder: &Folder) -> Result<String> {
     let (present, kept) = (secret(REDIS_PASSWORD), secret(OLD_REDIS_PASSWORD));
-    if folder.read(&kept)?.is_none() {
+    let has_begun = folder.read(&kept)?.is_some();
+    if !has_begun {
         folder.write(&kept, &folder.require(&present)?)?;
     }
     let old = folder.require(&kept)?;
@@ -67,7 +83,11 @@ fn add_new(folder: &Folder) -> Result<String> {
     let for_clients = Path::new(OPERATOR).join(REDIS_PASSWORD);
     folder.write(&for_clients, &new)?;
     let file = folder.path(for_clients);
-    Ok(format!("the new password is in {}; give it to the clients once all nodes have it", file.display()))
+    let state = if has_begun { "a rotation has begun already, and its" } else { "the" };
+    Ok(format!(
+        "{state} new password is in {}; give it to the clients once all nodes have it",
+        file.display()
+    ))
 }
 
 /// Removes the old password from the folder. Returns a note.

@@ -209,6 +209,7 @@ fn recovery_raises_only_declared_counters() {
 fn unusable_counter_is_refused() {
     let mut cluster = Cluster::new();
     cluster.run(set("text", "ann", Expiry::Never));
+    cluster.set("expiring", "7", 1000);
     cluster.increment("greatest", (1 << 44) - 1);
     cluster.increment("beyond", 1 << 44);
 
@@ -217,12 +218,14 @@ fn unusable_counter_is_refused() {
         ("second", Some("leader"), Refusal::WrongKind),
         ("fence", None, Refusal::WrongKind),
         ("second", Some("text"), Refusal::NotAnInteger),
+        ("second", Some("expiring"), Refusal::NotAnInteger),
         ("second", Some("beyond"), Refusal::Overflow),
     ] {
         assert_eq!(cluster.add(name, counter), Answer::Refused(refusal), "{name} {counter:?}");
     }
     assert_eq!(cluster.add("second", Some("greatest")), CHANGED);
     assert_eq!(cluster.add("second", Some("greatest")), Answer::Changed(false));
+    assert_eq!(cluster.add("second", None), Answer::Changed(false), "a repetition keeps the counter");
 }
 
 #[test]
@@ -277,7 +280,7 @@ fn elections_and_histories_are_bounded() {
         }
     }
     assert_eq!(cluster.add("further", None), Answer::Refused(Refusal::Full));
-    assert_eq!(cluster.add("leader", None), CHANGED, "an election can lose its counter");
+    assert_eq!(cluster.add("leader", Some("other")), CHANGED, "an election can change its counter");
 
     let histories = cluster.state.elections().histories.values();
     assert_eq!(histories.map(|history| history.grants.len()).sum::<usize>(), GRANTS_MAX);

@@ -7,7 +7,8 @@ use domain::elections::{ElectionAction, ElectionChange};
 use domain::limits::{
     ELECTION_FLAPPING_CHANGES, ELECTION_FLAPPING_WINDOW_MS, ELECTION_VACANT_MS, ELECTIONS_MAX,
 };
-use domain::reliability::spans::{Span, covered_ms, overlap, span};
+use domain::reliability::spans::{Span, covered_ms, merged, overlap, span};
+use domain::trading::Configuration;
 use domain::{Action, Answer, Audit, Elections, LeaseName, Refusal, State, level};
 use tonic::Status;
 use wire::v1;
@@ -68,9 +69,11 @@ fn explain(refusal: Refusal) -> Status {
         Refusal::Full => {
             format!("the limit of {ELECTIONS_MAX} elections is reached; remove one of `tenure election list`")
         }
-        Refusal::WrongKind => "a key cannot be both a lease and a counter; choose another name".into(),
+        Refusal::WrongKind => {
+            "a key cannot be both a lease and a counter; `tenure election list` and `tenure desk show` have the names in use".into()
+        }
         Refusal::NotAnInteger => {
-            "counter: the key has a value that INCR cannot count; delete it first".into()
+            "counter: the key must have a whole number and no expiry; use PERSIST, or delete it".into()
         }
         Refusal::Overflow => {
             "counter: it is beyond the tokens of this cluster, so no restore could raise it; use LEASE.TOKEN"
@@ -80,6 +83,26 @@ fn explain(refusal: Refusal) -> Status {
         other => return from_refusal(other),
     };
     Reason::Refused.status(why)
+}
+
+/// Checks the leases that a desk file adds. Refuses a counter, and returns a warning for each election.
+pub(crate) fn check_desk(state: &State, new: &Configuration) -> Result<Vec<String>, Status> {
+    let (elections, present) = (state.elections(), &state.trading().configuration);
+    let is_added = |lease: &&LeaseName| !present.strategies().any(|strategy| strategy.lease == **lease);
+
+    let mut warnings = Vec::new();
+    for lease in new.strategies().map(|strategy| &strategy.lease).filter(is_added) {
+        if elections.counters().any(|counter| counter == lease) {
+            let why = format!("the lease {lease} is the counter of an election; choose another name");
+            return Err(Reason::Invalid.status(why));
+        }
+        if elections.declared.contains_key(lease) {
+            warnings.push(format!(
+                "the election {lease} becomes the lease of a strategy, which the role client cannot take or renew"
+            ));
+        }
+    }
+    Ok(warnings)
 }
 
 pub(crate) async fn list(replica: &Replica) -> Result<v1::ListElectionsResponse, Status> {
@@ -154,22 +177,28 @@ pub(crate) fn notes(state: &State) -> Vec<v1::TradingNote> {
     vacant.take(RISK_NOTES_PER_CODE_MAX).chain(flapping.take(RISK_NOTES_PER_CODE_MAX)).collect()
 }
 
-/// Returns each election's time without a holder. `leases` gives the period, and its unknown time.
+/// Returns each election's time without a holder. `leases` gives the period, its unknown time, and its
+/// outages. Those count too: no lock expires in them, but no holder can renew its own.
 pub(crate) fn availability(
     elections: &Elections,
     leases: &v1::AvailabilityResponse,
 ) -> Vec<v1::ElectionAvailability> {
     let period = leases.from_unix_ms..leases.to_unix_ms;
-    let unknown = Vec::from_iter(leases.unknown.iter().map(|time| span(time.at_unix_ms, time.duration_ms)));
+    let as_span = |time: &v1::Outage| span(time.at_unix_ms, time.duration_ms);
+    let unknown = Vec::from_iter(leases.unknown.iter().map(as_span));
     let known_ms = |time: &Span| covered_ms(&[overlap(time, &period)], &unknown);
 
     let declared = elections.histories.iter().filter(|(name, _)| elections.declared.contains_key(name));
     let of_election = |(name, history): (&LeaseName, &History)| {
-        let vacancies_ms = Vec::from_iter(history.vacancies(period.end).iter().map(known_ms));
+        let recorded = history.since.wall_ms.unwrap_or(period.end)..period.end;
+        let outages = leases.outages.iter().map(|outage| overlap(&as_span(outage), &recorded));
+        let vacancies = merged(history.vacancies(period.end).into_iter().chain(outages));
+
+        let vacancies_ms = Vec::from_iter(vacancies.iter().map(known_ms));
         let has_begun_in_period = |grant: &&Grant| grant.from.wall_ms.is_some_and(|ms| period.contains(&ms));
         v1::ElectionAvailability {
             name: name.to_string(),
-            recorded_ms: known_ms(&(history.since.wall_ms.unwrap_or(period.end)..period.end)),
+            recorded_ms: known_ms(&recorded),
             without_holder_ms: vacancies_ms.iter().sum(),
             longest_ms: vacancies_ms.iter().copied().max().unwrap_or(0),
             grants: history.grants.iter().filter(has_begun_in_period).count() as u64,
@@ -212,5 +241,10 @@ mod tests {
         // 10 ms before the first grant, 50 ms after the unknown time, and 20 ms at the end.
         assert_eq!((shown.recorded_ms, shown.without_holder_ms, shown.longest_ms), (650, 80, 50));
         assert_eq!(shown.grants, 2);
+
+        // An outage that ends after the last grant is one vacancy with the time after it.
+        let outages = vec![v1::Outage { at_unix_ms: 900, duration_ms: 90, ..Default::default() }];
+        let shown = &availability(&elections, &v1::AvailabilityResponse { outages, ..leases })[0];
+        assert_eq!((shown.without_holder_ms, shown.longest_ms), (160, 100));
     }
 }

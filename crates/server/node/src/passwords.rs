@@ -37,10 +37,9 @@ impl NodePasswords {
         (self.redis.has_old_one() || self.sentinel.has_old_one()).then(|| v1::TradingNote {
             is_warning: false,
             code: "old_password_valid".into(),
-            what: "the old Redis password is still valid".into(),
-            next:
-                "finish the rotation when all clients have the new one: docs/election.md#rotate-the-password"
-                    .into(),
+            what: "the old Redis password is still valid; withdraw it when all clients have the new one"
+                .into(),
+            next: "tenure setup password DIR --finish".into(),
             account: None,
             subject: String::new(),
         })

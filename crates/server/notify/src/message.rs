@@ -161,6 +161,9 @@ impl Message {
             Trading::NoAccount => None,
             Trading::Unhindered => Some("Trading is not stopped.".into()),
             Trading::Limited(how) => Some(format!("Trading is limited {how}")),
+            Trading::Stopped(how) if how.is_empty() => {
+                Some("No lease is renewed, unless the other nodes have a quorum without this one".into())
+            }
             Trading::Stopped(how) => Some(format!("Trading is STOPPED {how}")),
         });
         if let Some(end) = &self.end {

@@ -57,6 +57,7 @@ pub(crate) enum Trading {
     NoAccount,
     Unhindered,
     Limited(String),
+    /// The text is empty if the cluster has no desk, and has lost its quorum.
     Stopped(String),
 }
 
@@ -110,6 +111,9 @@ impl Trading {
     /// because that account's obstacle has the operator's reason.
     pub(crate) fn beside(view: &v1::Diagnosis, problem: Option<&v1::Problem>) -> Self {
         // This holds for a cluster without accounts, too: its bots lose their leases.
+        if view.leader.is_none() && view.verdicts.is_empty() {
+            return Self::Stopped(String::new());
+        }
         if view.leader.is_none() {
             return Self::Stopped(
                 "on all accounts, unless the other nodes have a quorum without this one".into(),
@@ -231,6 +235,15 @@ mod tests {
         assert_eq!(beside_ann(&only_spare), Trading::NoAccount);
         let halted = v1::Problem { what: "halted".into(), ..Default::default() };
         assert!(!Halts::of(&only_spare).impact_of(&halted).is_critical());
+    }
+
+    #[test]
+    fn lost_quorum_names_accounts_only_of_desk() {
+        let without_leader = |accounts| v1::Diagnosis { leader: None, ..with_accounts(accounts) };
+        assert_eq!(Trading::of(&without_leader(&[])), Trading::Stopped(String::new()));
+
+        let of_desk = Trading::of(&without_leader(&[("main", &[])]));
+        assert!(matches!(of_desk, Trading::Stopped(how) if how.starts_with("on all accounts")));
     }
 
     #[test]

@@ -230,7 +230,6 @@ fn rule(name: &str) -> Option<(&str, Duration)> {
         | Code::NodeRemoved
         | Code::MemberAddressDiffers
         | Code::TlsOptional
-        | Code::PasswordsDiffer
         | Code::HistoryIncomplete
         | Code::RestartUnsafe => (name, UNFINISHED_DELAY),
 

@@ -14,7 +14,8 @@ pub enum ElectionCommand {
     Add {
         /// The key that the candidates lock.
         name: String,
-        /// A key that the holders count up with INCR. A restore or a recovery raises it.
+        /// A key that the holders count up with INCR. A restore or a recovery raises it. Without this flag an
+        /// election keeps its counter.
         #[arg(long, value_name = "KEY")]
         counter: Option<String>,
         /// Reason for the change, kept in the audit history.
@@ -65,8 +66,7 @@ async fn list(client: &Client, format: Format) -> Result<()> {
     Ok(format.many(&elections, |elections| {
         let mut table = Table::with_head(&["name", "holder", "token", "counter"]);
         for Election { name, counter, holder, token } in elections {
-            let holder = holder.clone().unwrap_or_else(|| "(free)".into());
-            table.row([name.clone(), holder, or_dash(*token), or_dash(counter.as_ref())]);
+            table.row([name.clone(), or_dash(holder.as_ref()), or_dash(*token), or_dash(counter.as_ref())]);
         }
         table
     })?)

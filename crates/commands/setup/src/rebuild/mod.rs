@@ -25,7 +25,9 @@ use crate::report::Report;
 use crate::rotate::state::State;
 use crate::settings::{NodeSettings, Settings};
 use crate::tokens::{self, ADMIN, ISSUE_AS_ROOT};
-use crate::{block_on, bot, certificates, complete, desk_file, disk, history, names, refusal, shell};
+use crate::{
+    block_on, bot, certificates, complete, desk_file, disk, history, names, password, refusal, shell,
+};
 
 #[derive(clap::Args, Debug)]
 pub struct Rebuild {
@@ -144,6 +146,7 @@ fn write(folder: &mut Folder, parts: &[Part], rebuild: &Rebuild) -> Result<Vec<S
     }
 
     complete::files(folder)?;
+    notes.extend(password::resume(folder)?);
     for part in parts.iter().filter(|part| part.kind == Kind::Bot) {
         bot::seal(folder, &part.record.name, Vec::new())?;
     }

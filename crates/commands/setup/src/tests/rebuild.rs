@@ -72,6 +72,21 @@ fn new_authority_comes_in_stages() {
 }
 
 #[test]
+fn password_rotation_goes_on() {
+    let (desk, hosts) = installed();
+    desk.run("password DIR").unwrap();
+    hosts[1].install(&desk, "b").unwrap();
+    let lost = desk.files();
+    fs::remove_dir_all(desk.path("")).unwrap();
+
+    assert_has(&rebuild(&desk, &hosts, "").unwrap().notes.join("\n"), "being rotated");
+    for (file, text) in lost.iter().filter(|(file, _)| file.ends_with("redis.password")) {
+        assert_eq!(desk.read(file), *text, "{file}");
+    }
+    assert!(!desk.run("password DIR").unwrap().changed);
+}
+
+#[test]
 fn peers_get_authority_before_move() {
     let (desk, hosts) = installed();
     fs::remove_dir_all(desk.path("")).unwrap();

@@ -442,7 +442,7 @@ fn puller_of_release_stays_first_admin() {
         "\n[access.first_users]\nbackup = { role = \"backup\", token_sha256 =",
         "backup =",
     );
-    desk.edit("a/node.toml", "\" }\n\n[redis]", "\"\n\n[redis]");
+    desk.edit("a/node.toml", "\" }\n# The user", "\"\n\n[access.first_users]\n# The user");
     cluster.rotate(&desk, "").unwrap();
 
     let hash = hex_hash_of(desk.read("backup/backup.token").trim());

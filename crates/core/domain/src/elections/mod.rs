@@ -37,7 +37,7 @@ pub struct ElectionAction {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ElectionChange {
-    /// Declares the election, or replaces its counter.
+    /// Declares the election. A counter replaces its earlier one.
     Add {
         counter: Option<LeaseName>,
     },

@@ -22,22 +22,28 @@ pub fn overlap(one: &Span, other: &Span) -> Span {
     one.start.max(other.start)..one.end.min(other.end)
 }
 
+/// Returns the same time in order, as spans that neither overlap nor touch.
+pub fn merged(spans: impl IntoIterator<Item = Span>) -> Vec<Span> {
+    let mut spans = Vec::from_iter(spans.into_iter().filter(|span| !span.is_empty()));
+    spans.sort_by_key(|span| span.start);
+
+    let mut merged: Vec<Span> = Vec::new();
+    for span in spans {
+        match merged.last_mut() {
+            Some(last) if span.start <= last.end => last.end = last.end.max(span.end),
+            _ => merged.push(span),
+        }
+    }
+    merged
+}
+
 /// Returns the time that at least one of the spans covers, and none of the excluded ones.
 pub fn covered_ms(spans: &[Span], excluded: &[Span]) -> u64 {
     union_ms([spans, excluded].concat()) - union_ms(excluded.to_vec())
 }
 
-fn union_ms(mut spans: Vec<Span>) -> u64 {
-    spans.retain(|span| !span.is_empty());
-    spans.sort_by_key(|span| span.start);
-
-    let mut total_ms = 0;
-    let mut counted_until_ms = i64::MIN;
-    for span in spans {
-        total_ms += length_ms(&(span.start.max(counted_until_ms)..span.end));
-        counted_until_ms = counted_until_ms.max(span.end);
-    }
-    total_ms
+fn union_ms(spans: Vec<Span>) -> u64 {
+    merged(spans).iter().map(length_ms).sum()
 }
 
 /// Returns the length of a span without the parts that lie in `skipped`, whose spans do not overlap.

@@ -20,6 +20,7 @@ pub(super) fn apply(state: &mut State, at: Position, action: ElectionAction) -> 
         ElectionChange::Add { counter } => {
             check_addition(state, &name, counter.as_ref())?;
             let declared_at = before.as_ref().map_or(state.clock.now, |before| before.declared_at);
+            let counter = counter.or_else(|| before.as_ref()?.counter.clone());
             Some(Election { counter, declared_at })
         }
         ElectionChange::Remove => None,
@@ -51,8 +52,13 @@ fn check_addition(state: &State, name: &LeaseName, counter: Option<&LeaseName>) 
         return Err(Refusal::WrongKind);
     }
 
-    // A counter beyond this epoch could have given the numbers to which a restore would raise it.
+    // A counter that expires would begin at 1 again.
     let Some(counter) = counter else { return Ok(()) };
+    if state.keys.get(&counter.key()).is_some_and(|entry| entry.expires_at.is_some()) {
+        return Err(Refusal::NotAnInteger);
+    }
+
+    // A counter beyond this epoch could have given the numbers to which a restore would raise it.
     let count = state.keys.integer(&counter.key()).map_err(|_| Refusal::NotAnInteger)?;
     let token = Token::from_u64(count.max(0).cast_unsigned());
     if token.is_some_and(|token| token.epoch() <= state.clock.epoch) {

@@ -22,8 +22,8 @@ use crate::cluster::WallClock;
 use crate::faults::RequestErrors;
 use crate::limits::AUDITS_MAX;
 use crate::refusal::{Reason, from_archive, from_read, status_of_all};
-use crate::risk;
 use crate::write_id::WriteId;
+use crate::{election, risk};
 
 mod day;
 mod draft;
@@ -140,14 +140,15 @@ impl ConfigService for Config {
         // Validate without the lock: it takes long for thousands of records.
         let new = Configuration::try_from(draft.clone()).map_err(|problems| misconfigured(&problems))?;
         let compare = |state: &State| {
-            (state.trading().configuration.clone(), risk::warnings(state, &new), state.level())
+            let elections = election::check_desk(state, &new);
+            (state.trading().configuration.clone(), risk::warnings(state, &new), elections, state.level())
         };
-        let (header, (current, risks, level)) = self.read(compare).await?;
+        let (header, (current, risks, elections, level)) = self.read(compare).await?;
         futures::require_level(&new, level)?;
 
         let changes = current.diff(&new).iter().map(ToString::to_string).collect();
         let revision = new.revision().to_string();
-        let warnings = [draft::warnings(&configuration), futures::warnings(&new), risks].concat();
+        let warnings = [draft::warnings(&configuration), futures::warnings(&new), risks, elections?].concat();
         let response = v1::ApplyResponse { header: None, changes, revision, warnings };
 
         // A dry run proposes nothing, so the expected revision is compared here instead of in the log.

@@ -1,6 +1,8 @@
 use std::sync::Arc;
 
 use api::{Config, Reason};
+use domain::elections::{ElectionAction, ElectionChange};
+use domain::{Action, Audit, LeaseName};
 use tonic::{Code, Request, Response, Status};
 use wire::v1::{self, config_service_server::ConfigService};
 
@@ -174,6 +176,27 @@ async fn gateway_account_ignores_unsafe_settings() {
     assert!(warnings[0].starts_with("accounts.desk.trust_bot_reports: "), "{warnings:?}");
     assert!(warnings[1].starts_with("accounts.desk.reconciliation: "), "{warnings:?}");
     assert_eq!(fixture.shown().await, before);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn desk_takes_no_key_of_election_silently() {
+    let fixture = Fixture::new().await;
+    let name = |text| LeaseName::new(text).unwrap();
+    let change = ElectionChange::Add { counter: Some(name("fence")) };
+    let [actor, action, subject, reason] = ["ann", "election add", "leader", "test"].map(String::from);
+    let audit = Audit { wall_ms: WALL_MS, actor, action, subject, reason };
+    fixture.run(Action::Election(Box::new(ElectionAction { name: name("leader"), change, audit }))).await;
+
+    let mut desk = fixture.shown().await;
+    desk.strategies[0].lease = "fence".into();
+    let refusal = fixture.apply(desk.clone(), false).await.unwrap_err();
+    assert!(refusal.message().contains("fence is the counter of an election"), "{refusal:?}");
+
+    desk.strategies[0].lease = "leader".into();
+    for is_new in [true, false] {
+        let warnings = fixture.apply(desk.clone(), false).await.unwrap().warnings;
+        assert_eq!(warnings.iter().any(|warning| warning.starts_with("the election leader")), is_new);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -244,7 +244,11 @@ fn table(restored: &Restored) -> Table {
         let password = has_password.then(|| "password".to_owned());
         let proofs =
             Vec::from_iter(password.into_iter().chain(tokens.iter().map(|id| format!("token {id}"))));
-        let proofs = if proofs.is_empty() { "only a client certificate".into() } else { proofs.join(", ") };
+        let proofs = match proofs.is_empty() {
+            true if user == domain::access::DEFAULT_USER => "the password of the Redis port".into(),
+            true => "only a client certificate".into(),
+            false => proofs.join(", "),
+        };
         table.row([format!("  {user} ({role}): {proofs}")]);
     }
     for user in &restored.first_admins_added {

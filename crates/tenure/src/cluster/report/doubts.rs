@@ -119,7 +119,7 @@ fn of_log(period: &v1::AvailabilityResponse) -> Option<String> {
     } else if has(&period.outages, "recovery") || period.totals.iter().any(|total| total.majority_lost_ms > 0)
     {
         // Its outage ends with the first leader. Leases stay blocked after that, and the kill switch engaged.
-        "the cluster was recovered from one node, and the records do not show when leases and trading went on"
+        "the cluster was recovered from one node, and the records do not show when it served its clients again"
     } else if has(&period.unknown, "unconfirmed") {
         "an outage may still last"
     } else {

@@ -105,7 +105,7 @@ pub(super) fn recoveries(leases: &v1::AvailabilityResponse, outages: &[Outage]) 
         ("planned", "planned"),
         ("objective", "objective"),
     ];
-    let caption = "Time until trading resumed (logarithmic)";
+    let caption = "Time until recovery (logarithmic)";
     Some(Drawing { caption, time: &time, values: Some(&values), shapes, legend }.plot())
 }
 

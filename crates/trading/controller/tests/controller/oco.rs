@@ -246,7 +246,11 @@ async fn polled_stop_reveals_end_of_target() {
     sleep(Duration::from_secs(12)).await;
 
     crate::silent_stream::set_silent(&harness, true).await;
-    harness.call_simulator("POST", "/price", json!({"symbol": symbol(3), "price": "96.5"})).await;
+
+    // The first price triggers the stop, and the second fills it.
+    for price in ["97", "98"] {
+        harness.call_simulator("POST", "/price", json!({"symbol": symbol(3), "price": price})).await;
+    }
     harness.until_status(stop, &[Status::Filled]).await;
     assert!(harness.until_status(target, &[Status::Expired]).await < Duration::from_secs(1));
 }
