@@ -93,7 +93,7 @@ fn refusal_as_trailers(full: Full) -> Frame<Bytes> {
     Frame::trailers(trailers)
 }
 
-/// Follows the next piece of a request. Returns the size that the longest message which begins in it can have.
+/// Follows the next piece of a request. Returns the greatest size of a message that begins in it.
 fn longest_message(messages: &mut Prefixes<PREFIX_BYTES>, piece: &[u8]) -> usize {
     let mut longest = 0;
     messages.follow(piece, |[compression, length @ ..]| {

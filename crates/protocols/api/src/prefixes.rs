@@ -15,7 +15,7 @@ impl<const N: usize> Prefixes<N> {
         Self { prefix: [0; N], prefix_bytes: 0, missing_bytes: bytes }
     }
 
-    /// Follows the next piece. `length_of` gets each prefix, and returns the length of the rest of its record.
+    /// Follows the next piece. `length_of` gets each prefix, and returns the bytes left in its record.
     pub(crate) fn follow(&mut self, mut piece: &[u8], mut length_of: impl FnMut([u8; N]) -> usize) {
         loop {
             let skipped = self.missing_bytes.min(piece.len());

@@ -99,6 +99,7 @@
  * @typedef {{
  *   availability: number | null,
  *   downtime_ms: number,
+ *   elections: Array<ElectionAvailability>,
  *   error_budget_left_ms: number,
  *   error_budget_ms: number,
  *   from: string | null,
@@ -246,6 +247,25 @@
 
 /**
  * @typedef {{
+ *   counter: string | null,
+ *   holder: string | null,
+ *   name: string,
+ *   token: number | null,
+ * }} Election
+ */
+
+/**
+ * @typedef {{
+ *   grants: number,
+ *   longest_ms: number,
+ *   name: string,
+ *   recorded_ms: number,
+ *   without_holder_ms: number,
+ * }} ElectionAvailability
+ */
+
+/**
+ * @typedef {{
  *   code: number,
  *   message: string,
  *   next: string,
@@ -337,6 +357,16 @@
  *   reconciled: boolean,
  *   unresolved: number,
  * }} GatewayAccount
+ */
+
+/**
+ * @typedef {{
+ *   end: string | null,
+ *   from: string | null,
+ *   holder: string,
+ *   to: string | null,
+ *   token: number,
+ * }} Grant
  */
 
 /**

@@ -14,8 +14,7 @@ pub enum ElectionCommand {
     Add {
         /// The key that the candidates lock.
         name: String,
-        /// A key that the holders count up with INCR. A restore or a recovery raises it. Without this flag an
-        /// election keeps its counter.
+        /// A key that holders count up with INCR. A restore or a recovery raises it. Default: unchanged.
         #[arg(long, value_name = "KEY")]
         counter: Option<String>,
         /// Reason for the change, kept in the audit history.

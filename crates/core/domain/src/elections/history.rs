@@ -34,7 +34,7 @@ pub struct Grant {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Moment {
     pub at: LogTime,
-    /// By the leader's clock, in milliseconds since 1970. `None` until a new leader has recorded its clock.
+    /// Milliseconds since 1970 by the leader's clock. `None` until a new leader has recorded its clock.
     pub wall_ms: Option<i64>,
 }
 

@@ -266,8 +266,8 @@ fn read_export(file: &Path) -> Result<Vec<v1::StateEntry>> {
     }
 }
 
-/// Fails unless an import fits in place of the present state. A refusal midway would leave the lease with neither
-/// its old values nor the new.
+/// Fails unless an import fits in place of the present state. A refusal midway would leave the lease with
+/// neither its old values nor the new.
 async fn require_memory_for(client: &Client, name: &str, entries: &[v1::StateEntry]) -> Result<()> {
     let sizes = entries.iter().map(|entry| domain::lease_state::size_of(&entry.key, entry.value()));
     let needed = sizes.sum::<usize>() as u64;

@@ -59,7 +59,7 @@ async fn immediate_fill_keeps_details_of_event() {
     .await;
 }
 
-/// By its event `NEW` a bot would take an order for open that the answer shows as filled.
+/// The event `NEW` would tell a bot that an order is open which the answer shows as filled.
 #[tokio::test(start_paused = true)]
 async fn events_wait_briefly_for_the_answer() {
     let mut harness = Harness::open().await;
