@@ -824,7 +824,7 @@ class SetElectionRequest(google.protobuf.message.Message):
     name: builtins.str
     counter: builtins.str
     """A key that the holders count up with INCR. It has room too, and a restore or a recovery raises it to the first token of the
-    new epoch. Unset: the election has no counter from now on.
+    new epoch. Unset: the election keeps the counter that it has.
     """
     remove: builtins.bool
     """Removes the election. Its key and its holder stay."""
