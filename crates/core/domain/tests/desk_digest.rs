@@ -507,6 +507,10 @@ pub(crate) const CHANGES: &[Change] = &[
     ("exit clock", |image| _ = image.trading.protection.exit_clocks.insert(name("mm"), LogTime::ZERO)),
     ("old fees", |image| _ = image.trading.protection.old_fees.insert(by_hand(), Decimal::ONE.into())),
     ("remainder", |image| _ = image.trading.protection.remainders.insert(by_hand(), Decimal::ONE.into())),
+    ("failed stop", |image| {
+        let terms = owed_stop(image).terms.clone();
+        (watch(image).owed_stop, watch(image).failed_stop) = (None, Some(terms));
+    }),
     ("owed stop", |image| _ = owed_stop(image)),
     ("owed stop, since", |image| owed_stop(image).since = LogTime::MAX),
     ("owed stop, attempts", |image| owed_stop(image).attempts = 1),

@@ -44,6 +44,8 @@ pub struct Watch {
     pub owed_stop: Option<OwedStop>,
     /// Time at which the bot has canceled its stop or outgrown it, if it has placed no other since.
     pub next_stop_due_at: Option<LogTime>,
+    /// Terms of the bot's last stop, if the exchange has not taken it.
+    pub failed_stop: Option<StopTerms>,
 }
 
 /// Stop that the cluster must place for the uncovered part of a position, because it has kept the bot from
@@ -154,6 +156,7 @@ impl Watch {
             passes: BTreeMap::new(),
             owed_stop: None,
             next_stop_due_at: None,
+            failed_stop: None,
         }
     }
 
@@ -167,6 +170,7 @@ impl Watch {
             passes,
             owed_stop,
             next_stop_due_at,
+            failed_stop,
         } = self;
         hasher.u64(*side as u64).option(uncovered_since.map(LogTime::as_ns));
         hasher.option(acknowledged.map(|serial| serial.0)).u64(passes.len() as u64);
@@ -187,6 +191,9 @@ impl Watch {
         }
         if let Some(due_at) = next_stop_due_at {
             hasher.bytes(b"next stop").u64(due_at.as_ns());
+        }
+        if let Some(terms) = failed_stop {
+            terms.feed(hasher.bytes(b"failed stop"));
         }
     }
 }

@@ -72,6 +72,9 @@ pub(super) fn note_failed_stop(desk: &mut DeskMut<'_>, order: &Order) {
     let has_failed = matches!(order.end_at_venue(), Some(Status::Rejected | Status::NeverPlaced));
 
     if has_failed && order.may_be_stop_loss() && !order.is_closing && can_be_owed(desk.view(), &key) {
+        // If it was the position's first stop, no other order shows what the bot wants.
+        let terms = order.intent().filter(|_| order.is_stop_loss()).map(StopTerms::of);
+        watches::change_watch(desk, &key, |watch| watch.failed_stop = terms);
         expect_next_stop_of_known_terms(desk, &key);
     }
 }
@@ -109,7 +112,7 @@ pub(super) fn note_authorized(desk: &mut DeskMut<'_>, order: OrderId) {
     let Some(key) = stop.map(|stop| stop.position_key()) else { return };
 
     if desk.trading.protection.watches.contains_key(&key) {
-        watches::change_watch(desk, &key, |watch| watch.next_stop_due_at = None);
+        watches::change_watch(desk, &key, |watch| (watch.next_stop_due_at, watch.failed_stop) = (None, None));
     }
 }
 
@@ -191,7 +194,7 @@ fn can_be_owed(desk: DeskView<'_>, key: &PositionKey) -> bool {
     !is_given_up && !desk.risk().subjects_of(key, None).any(is_strict)
 }
 
-/// Returns the terms of the last stop that the bot has placed for a position; `None` if that still awaits its
+/// Returns the terms of the last stop that the bot has sent for a position; `None` if that still awaits its
 /// activation, because the bot then wants no cover yet.
 fn last_terms(desk: DeskView<'_>, key: &PositionKey) -> Option<StopTerms> {
     let canceled = canceled_by_bot(desk, key).and_then(|id| desk.orders.get(id));
@@ -199,8 +202,10 @@ fn last_terms(desk: DeskView<'_>, key: &PositionKey) -> Option<StopTerms> {
 
     // A stop by hand has no intent.
     let with_intent = candidates.filter_map(|stop| Some((stop, desk.intent_of(stop)?)));
-    let (last, intent) = with_intent.max_by_key(|(stop, _)| stop.id)?;
-    last.is_stop_loss().then(|| StopTerms::of(&intent))
+    match with_intent.max_by_key(|(stop, _)| stop.id) {
+        Some((last, intent)) => last.is_stop_loss().then(|| StopTerms::of(&intent)),
+        None => desk.trading.protection.watches.get(key)?.failed_stop.clone(),
+    }
 }
 
 fn open_stops<'a>(desk: DeskView<'a>, key: &'a PositionKey) -> Vec<&'a Row> {
@@ -313,6 +318,8 @@ pub(super) fn forget_all(desk: &mut DeskMut<'_>) {
 fn forget(desk: &mut DeskMut<'_>, key: &PositionKey) {
     let watch = desk.trading.protection.watches.get(key);
     if watch.is_some_and(|watch| watch.owed_stop.is_some() || watch.next_stop_due_at.is_some()) {
-        watches::change_watch(desk, key, |watch| (watch.owed_stop, watch.next_stop_due_at) = (None, None));
+        watches::change_watch(desk, key, |watch| {
+            (watch.owed_stop, watch.next_stop_due_at, watch.failed_stop) = (None, None, None);
+        });
     }
 }

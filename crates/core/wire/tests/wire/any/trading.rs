@@ -714,16 +714,16 @@ fn protection() -> BoxedStrategy<Protection> {
         });
     let pass = select(vec![SuccessorPass::StopAndExit, SuccessorPass::Stop]);
     let prices = (option::of(decimal()), option::of(decimal()));
-    let terms = (name(), prices, any::<Option<u32>>(), option::of(select(&WorkingType::ALL))).prop_map(
-        |(trader, (stop_price, price), trailing_delta_bps, working_type)| StopTerms {
+    let terms = (name(), prices, any::<Option<u32>>(), option::of(select(&WorkingType::ALL)))
+        .prop_map(|(trader, (stop_price, price), trailing_delta_bps, working_type)| StopTerms {
             trader,
             stop_price,
             price,
             trailing_delta_bps,
             working_type,
-        },
-    );
-    let owed = (terms, time(), any::<u32>()).prop_map(|(terms, since, attempts)| OwedStop {
+        })
+        .boxed();
+    let owed = (terms.clone(), time(), any::<u32>()).prop_map(|(terms, since, attempts)| OwedStop {
         terms,
         since,
         attempts,
@@ -735,22 +735,22 @@ fn protection() -> BoxedStrategy<Protection> {
         option::of(serial()),
         option::of(failed),
         btree_map(serial().prop_map(OrderId), pass, 0..3),
-        (option::of(owed), option::of(time())),
+        (option::of(owed), option::of(time()), option::of(terms)),
     )
-        .prop_map(
-            |(side, ended_stop, uncovered_since, acknowledged, failed_exits, passes, (owed_stop, due_at))| {
-                Watch {
-                    side,
-                    ended_stop,
-                    uncovered_since,
-                    acknowledged,
-                    failed_exits,
-                    passes,
-                    owed_stop,
-                    next_stop_due_at: due_at,
-                }
-            },
-        );
+        .prop_map(|(side, ended_stop, uncovered_since, acknowledged, failed_exits, passes, stops)| {
+            let (owed_stop, next_stop_due_at, failed_stop) = stops;
+            Watch {
+                side,
+                ended_stop,
+                uncovered_since,
+                acknowledged,
+                failed_exits,
+                passes,
+                owed_stop,
+                next_stop_due_at,
+                failed_stop,
+            }
+        });
 
     (
         btree_map(position_key(), watch, 0..3),
