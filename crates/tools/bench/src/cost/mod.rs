@@ -1,5 +1,5 @@
-//! `cargo xtask bench cost OTHER`: the cost of a lease write, a read and a filled order, in this build and in
-//! another.
+//! `cargo xtask bench cost OTHER`: the cost of a lease write, a read, a lock and a filled order, in this
+//! build and in another.
 //!
 //! Each program runs a desk of its own, with logs and metrics as by default. The desks take turns with a
 //! short round of [`work`], so that other work on the machine affects both alike. The [`counts`] need no
@@ -54,6 +54,7 @@ async fn compare(Settings { other, rounds, counts, .. }: &Settings, data: &Path)
     for desk in &desks {
         let unlimited = json!({"orders_per_10_seconds": u32::MAX, "weight_per_minute": 1_000_000});
         desk.control("/settings", unlimited).await?;
+        work::declare_election(desk).await?;
     }
 
     // After thousands of orders, work in the background would add to the counts.

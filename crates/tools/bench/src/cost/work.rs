@@ -2,11 +2,13 @@
 //!
 //! A *pair* is an account with a symbol. Successive orders go to the pairs in turn.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use tests::desk::{Desk, Size, TIMEOUT};
 use tests::node::Node;
+use tests::resp::Connection;
 use tests::{grpc, wait};
 use tokio::time::sleep;
 use wire::v1;
@@ -22,10 +24,15 @@ const SETTLE_TIME: Duration = Duration::from_millis(20);
 
 const LEASE: &str = "bench";
 
+/// Each lock has a key of its own, which outlasts the benchmark.
+static NEXT_LOCK: AtomicU64 = AtomicU64::new(0);
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Operation {
     Write,
     Read,
+    /// `SET NX` of a key that is no election.
+    PlainLock,
     FilledOrder,
 }
 
@@ -40,12 +47,13 @@ pub(super) struct Round<'a> {
 }
 
 impl Operation {
-    pub(super) const ALL: [Self; 3] = [Self::Write, Self::Read, Self::FilledOrder];
+    pub(super) const ALL: [Self; 4] = [Self::Write, Self::Read, Self::PlainLock, Self::FilledOrder];
 
     pub(super) fn name(self) -> &'static str {
         match self {
             Self::Write => "lease write",
             Self::Read => "lease read",
+            Self::PlainLock => "`SET NX`",
             Self::FilledOrder => "filled order",
         }
     }
@@ -78,6 +86,14 @@ impl Round<'_> {
                     leases.get(v1::GetRequest { name: LEASE.into() }).await?;
                 }
             }
+            Operation::PlainLock => {
+                let mut redis = Connection::open(self.desk.nodes[self.leader].file.redis_port()).await?;
+                for _ in 0..self.count {
+                    let key = format!("lock:{}", NEXT_LOCK.fetch_add(1, Ordering::Relaxed));
+                    let reply = redis.call(&["SET", &key, "bench", "NX", "PX", "3600000"]).await?;
+                    ensure!(reply.is_ok(), "a free lock was refused: {reply:?}");
+                }
+            }
             Operation::FilledOrder => {
                 let mut orders = grpc::orders(port)?;
                 for number in 0..self.count {
@@ -99,6 +115,18 @@ impl Round<'_> {
     pub(super) async fn check(self) -> Result<()> {
         ensure!(self.desk.leader().await? == self.leader, "the leader has changed");
         Ok(())
+    }
+}
+
+/// Declares the lease as an election, unless the program is too old for that.
+pub(super) async fn declare_election(desk: &Desk) -> Result<()> {
+    let reason = Some(v1::Reason { actor: LEASE.into(), text: "benchmark".into() });
+    let request = v1::SetElectionRequest { name: LEASE.into(), reason, ..Default::default() };
+
+    let mut leases = grpc::leases(desk.nodes[desk.leader().await?].file.first_port)?;
+    match leases.set_election(request).await {
+        Err(status) if status.code() != tonic::Code::Unimplemented => Err(status.into()),
+        _ => Ok(()),
     }
 }
 
