@@ -41,7 +41,7 @@ class Election(unittest.TestCase):
 
         programs = [Path(os.environ[name]).parent for name in ("TENURE_BIN", "TENURE_GRPCURL")] + [Path(sys.executable).parent]
         path = os.pathsep.join([*map(str, programs), os.environ["PATH"]])
-        self.environment = {"PATH": path, "HOME": str(self.home / "desk/root")}
+        self.environment = {"PATH": path, "HOME": str(self.home / "operator")}
 
         (script,) = re.findall(r"```python\n(.*?)```", MANUAL, re.DOTALL)
         (self.home / "elect.py").write_text(script)
@@ -92,10 +92,18 @@ class Election(unittest.TestCase):
             elif command.endswith("&"):
                 self.start_bot(command.split()[-2])
             elif command.startswith("tenure setup install"):
-                self.shell(f"{command} --root desk")
+                self.on_desk(command)
             else:
                 output = self.shell(command.replace("/var/backups/tenure/locks", "backups"))
         return output
+
+    def on_desk(self, command: str) -> None:
+        """Installs the operator's folder below a directory. The operator's home gets the contexts, with the paths from here."""
+        self.shell(f"{command} --root desk")
+        installed, own = (self.home / home / ".config/tenure" for home in ("desk/root", "operator"))
+        own.mkdir(parents=True, exist_ok=True)
+        for file in installed.glob("*.toml"):
+            (own / file.name).write_text(file.read_text().replace('"/root/', f'"{self.home}/desk/root/'))
 
     def on_node(self, node: int, command: str) -> None:
         machine = self.home / f"node{node}"

@@ -48,7 +48,7 @@ pub async fn run(client: &Client, command: ElectionCommand, format: Format) -> R
 
     let done = match (remove, changed) {
         (false, true) => "is an election now",
-        (false, false) => "is such an election already",
+        (false, false) => "is an election already",
         (true, true) => "is no election any more",
         (true, false) => "was no election",
     };
