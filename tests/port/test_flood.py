@@ -5,6 +5,7 @@ TENURE_CLIENTS sets the number of clients on each port. `cargo xtask memory` run
 
 import contextlib
 import os
+import socket
 import subprocess
 import sys
 import time
@@ -13,13 +14,14 @@ from collections.abc import Iterator
 
 from desk import HERE, Port, eventually
 from rest import MARKET
-from test_memory import LIMIT, MIB, SALE, LimitedNodes, metric, redis
+from test_memory import LIMIT, MIB, SALE, LimitedNodes, connect, metric, pipeline, redis
 
 CLIENTS = int(os.environ.get("TENURE_CLIENTS", "1000"))
 
 # The holder renews its lock for three times as long as that would last.
 TTL_S = 10
 RENEWING_S = 3 * TTL_S
+RENEWAL_AND_RIVAL = [("PEXPIRE", "leader", TTL_S * 1000), ("SET", "leader", "standby", "NX", "PX", 1000)]
 
 
 class Flood(LimitedNodes):
@@ -33,8 +35,8 @@ class Flood(LimitedNodes):
         leader, follower, _ = (node["id"] for node in self.desk.healthy())
         for node in (leader, follower):
             self.assertEqual(redis(node, [("SET", "leader", "holder", "PX", TTL_S * 1000)]), ["+OK"])
-            with self.flooded(node):
-                slowest_s = self.renew(node)
+            with connect(node) as holder, self.flooded(node):
+                slowest_s = self.renew(holder)
                 self.assertEqual(bot.ok("POST order", SALE)["status"], "FILLED")
                 with self.desk.switched("kill-switch engage --yes", "kill-switch release"):
                     eventually(lambda node=node: redis(node, [("SET", "leader", "standby", "NX", "PX", 1000)]) == ["+OK"])
@@ -54,12 +56,17 @@ class Flood(LimitedNodes):
             finally:
                 flood.kill()
 
-    def renew(self, node: int) -> float:
+    def renew(self, holder: socket.socket) -> float:
         """Renews the lock while a standby tries to take it, and returns the longest time of a renewal."""
         times_s = []
         ends_at = time.monotonic() + RENEWING_S
         while (began := time.monotonic()) < ends_at:
-            replies = redis(node, [("PEXPIRE", "leader", TTL_S * 1000), ("SET", "leader", "standby", "NX", "PX", 1000)])
+            # On two cores the flood can cause a failover. A holder repeats its renewal then, for as long as its lock lasts.
+            replies = pipeline(holder, RENEWAL_AND_RIVAL)
+            while any(reply.startswith("-LOADING") for reply in replies) and time.monotonic() - began < TTL_S:
+                time.sleep(0.1)
+                replies = pipeline(holder, RENEWAL_AND_RIVAL)
+
             self.assertEqual(replies, [":1", "$-1"])
             times_s.append(time.monotonic() - began)
             time.sleep(0.5)
