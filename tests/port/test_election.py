@@ -103,7 +103,7 @@ class Election(unittest.TestCase):
         installed, own = (self.home / home / ".config/tenure" for home in ("desk/root", "operator"))
         own.mkdir(parents=True, exist_ok=True)
         for file in installed.glob("*.toml"):
-            (own / file.name).write_text(file.read_text().replace('"/root/', f'"{self.home}/desk/root/'))
+            (own / file.name).write_text(re.sub(r'"[^"\n]*/\.config/tenure', f'"{installed}', file.read_text()))
 
     def on_node(self, node: int, command: str) -> None:
         machine = self.home / f"node{node}"
