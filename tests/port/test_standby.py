@@ -307,8 +307,9 @@ class Versions(StandbyTest):
         trades = [self.trade(bot)]
         before = self.export()
 
+        # On a slow disk the commit outlasts a read, so the problem's first cause can be that the bot keeps writing.
         bot.ask(f"resize {FILES_MEBIBYTES_MAX}")
-        self.assertIn("exceed the limit of 64 MiB", eventually(lambda: self.problems("state_unsaved")[0])["what"])
+        eventually(lambda: self.assertIn("exceed the limit of 64 MiB", self.problems("state_unsaved")[0]["what"]))
         self.assertRegex(bot.ask("trade entry")["msg"], "only exits pass: .* exceed the limit")
         self.assertIn("are not saved", self.desk.command(f"lease hand-over {self.name} --reason test --yes").stderr)
         with self.desk.switched(f"kill-switch engage --scope strategy:{self.name} --yes", f"kill-switch release --scope strategy:{self.name}"):
