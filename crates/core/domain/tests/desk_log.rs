@@ -269,10 +269,10 @@ scripts! { Script, "tests/desk_log",
     stand_in_obeys_operator
     stand_in_outlasts_filled_target
     stand_in_outlasts_flatten
+    stand_in_outlasts_its_strategy
     stand_in_outlasts_other_stop
     stand_in_respects_partial_cover
     stand_in_spares_unactivated_stop
-    stand_in_waits_for_strategy
     stand_in_waits_only_briefly
     stand_ins_are_limited
     state_goes_with_order

@@ -100,7 +100,6 @@ fn is_held_back(desk: DeskView<'_>, key: &PositionKey, terms: &StopTerms, presen
 
     breaker.is_some_and(Breaker::is_outage)
         || is_short_on_spot
-        || desk.trading.configuration.missing_name(key).is_some()
         || !desk.risk().admits_missing_stop(key, &terms.trader)
         || !kill_switch::reasons_against_reinstating(desk, key, present).is_empty()
 }
