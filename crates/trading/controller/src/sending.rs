@@ -55,7 +55,9 @@ impl Controller {
             }
             OrderAnswer::Canceling { order, attempt, .. } => {
                 let guard = self.0.canceling.enter(self.with_other_leg(order));
-                let cancel = async move { controller.cancel(term, order, attempt, guard).await };
+                let cancel = async move {
+                    controller.cancel(term, order, attempt, guard).await;
+                };
                 self.spawn_traced("cancel order", order, cancel);
             }
             OrderAnswer::Replacing { canceled, order, .. } => {
@@ -217,22 +219,25 @@ impl Controller {
     }
 
     /// Sends a cancel, and records its outcome. `attempt` is the serial under which this cancel was
-    /// authorised.
-    pub(crate) async fn cancel(&self, term: u64, id: OrderId, attempt: Serial, _guard: InFlightGuard) {
+    /// authorised. Returns what the answer says about the exchange; `None` if there was nothing to send.
+    pub(crate) async fn cancel(
+        &self,
+        term: u64,
+        id: OrderId,
+        attempt: Serial,
+        _guard: InFlightGuard,
+    ) -> Option<Signal> {
         // A cancel that overtook its order would find nothing to cancel.
         self.0.placing.answered(id).await;
 
         // An order that was never authorised, and not placed by others, cannot be at the exchange.
-        let Some(order) = self.order(id).filter(|order| order.is_external() || order.authorization.is_some())
-        else {
-            return;
-        };
+        let order = self.order(id).filter(|order| order.is_external() || order.authorization.is_some())?;
         let name = order_ref(&self.0.replica.local(), &order);
-        let Some(handle) = &self.account(order.account()) else { return };
+        let handle = &self.account(order.account())?;
 
         // The bot of a direct account cancels its orders itself.
         if !self.cancels_for(handle) {
-            return;
+            return None;
         }
 
         // While the exchange throttles this address, one cancel goes first, and the others wait for its
@@ -247,6 +252,7 @@ impl Controller {
         self.record_health(handle, Call::Cancel, signal);
         self.record_cancel(handle, &order, attempt, outcome).await;
         handle.wake_reconciler_on_failure(signal);
+        Some(signal)
     }
 
     /// Records the outcome of a cancel.
@@ -336,7 +342,8 @@ impl Controller {
             state.desk().has_firm_cancel(old) && !protection::awaits_successor(state.desk(), old)
         };
         if is_cancel_open && self.order(old_id).is_some_and(|old| must_go(&old)) {
-            return self.cancel(term, old_id, attempt, guards.cancel).await;
+            self.cancel(term, old_id, attempt, guards.cancel).await;
+            return;
         }
         self.record_cancel(handle, &old, attempt, replaced.cancel).await;
         handle.wake_reconciler_on_failure(replaced.signal);

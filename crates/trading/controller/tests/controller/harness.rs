@@ -364,7 +364,8 @@ impl Harness {
             }
             sleep(Duration::from_millis(5)).await;
         }
-        panic!("order {order} is {} and not {wanted:?}", self.status(order).await);
+        let withheld = self.order(order).await.venue.withheld.clone();
+        panic!("order {order} is {} and not {wanted:?}; withheld: {withheld:?}", self.status(order).await);
     }
 
     /// Returns the phase of the exchange's circuit breaker at the leader; `None` if the log has no change of
