@@ -22,13 +22,14 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use planted::Bug;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
-use tokio::time::{Instant, MissedTickBehavior, interval};
+use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 
 use crate::ProposeError;
 use crate::environment::BoxFuture;
 use crate::limits::{
     BATCH_ANSWER_BYTES_MAX, BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, COMMANDS_WAITING_BYTES_MAX,
-    COMMANDS_WAITING_MAX, LEADER_WAIT, OUTCOME_WAIT, RETRY_PAUSE, SUBMISSIONS_WAITING_MAX,
+    COMMANDS_WAITING_MAX, LEADER_WAIT, OUTCOME_WAIT, RETRY_PAUSE, SMALL_REQUEST_BYTES_MAX,
+    SUBMISSIONS_WAITING_MAX,
 };
 use crate::shared::{Leadership, Shared};
 use crate::write::backlog::{acquire, size};
@@ -59,7 +60,7 @@ pub(crate) struct Router {
     queue: mpsc::Sender<QueuedRequest>,
     /// One permit for each unanswered command.
     room: Arc<Semaphore>,
-    /// One permit for each byte of those commands.
+    /// One permit for each byte of the large requests among them.
     room_bytes: Arc<Semaphore>,
 }
 
@@ -93,7 +94,7 @@ impl Router {
         let Some(command_permits) = acquire(&self.room, count) else {
             return overloaded("too many unanswered commands at this node");
         };
-        let Some(byte_permits) = acquire(&self.room_bytes, size(&commands)) else {
+        let Some(byte_permits) = self.wait_for_bytes(size(&commands)).await else {
             return overloaded("too many bytes of unanswered commands at this node");
         };
         let permits = QueuePermits { _commands: command_permits, _bytes: byte_permits };
@@ -105,6 +106,18 @@ impl Router {
 
         // If the task ends without an answer, it may have sent the commands already.
         receiver.await.unwrap_or_else(|_| vec![Err(ProposeError::Unknown); count])
+    }
+
+    /// Waits until a request of this size has room; `None` if that takes too long. Small requests overtake the
+    /// large ones that wait here.
+    async fn wait_for_bytes(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
+        let needed = if bytes <= SMALL_REQUEST_BYTES_MAX { 0 } else { bytes.min(COMMANDS_WAITING_BYTES_MAX) };
+        if let Some(permits) = acquire(&self.room_bytes, needed) {
+            return Some(permits);
+        }
+
+        let room = self.room_bytes.clone().acquire_many_owned(needed as u32);
+        timeout(LEADER_WAIT, room).await.ok()?.ok()
     }
 
     /// Returns the number of commands that entered here and have no answer yet.
@@ -523,11 +536,6 @@ mod tests {
 
     use super::*;
 
-    const LARGE_KEY_BYTES: usize = 65_536;
-
-    /// The size of a command with such a key: `size` adds 64 bytes for its fixed parts.
-    const LARGE_COMMAND_BYTES: usize = 65_600;
-
     fn commands(count: usize, key_bytes: usize) -> Vec<Command> {
         let take = Action::Take { key: Key::new(0, vec![0; key_bytes]) };
         vec![Command::harmless(take); count]
@@ -566,11 +574,24 @@ mod tests {
         assert_limit(&commands(2048, 1), requests_max, "too many unanswered commands at this node");
     }
 
-    #[test]
-    fn unanswered_bytes_are_limited() {
-        let large = commands(15, LARGE_KEY_BYTES);
-        let requests_max = COMMANDS_WAITING_BYTES_MAX / (large.len() * LARGE_COMMAND_BYTES);
-        assert_limit(&large, requests_max, "too many bytes of unanswered commands at this node");
+    #[tokio::test(start_paused = true)]
+    async fn only_large_requests_wait_for_bytes() {
+        let (queue, mut requests) = mpsc::channel(SUBMISSIONS_WAITING_MAX);
+        let router = Router::new(queue);
+        let of_size = |bytes: usize| commands(1, bytes - size(&commands(1, 0)));
+
+        router.send(of_size(COMMANDS_WAITING_BYTES_MAX)).now_or_never();
+        router.send(of_size(SMALL_REQUEST_BYTES_MAX)).now_or_never();
+        let refused = router.send(of_size(SMALL_REQUEST_BYTES_MAX + 1)).await;
+        let overload = ProposeError::Overloaded("too many bytes of unanswered commands at this node");
+        assert_eq!((refused, requests.len()), (vec![Err(overload)], 2));
+
+        // An answer lets the next one in, even if that exceeds all the room.
+        let mut waiting = Box::pin(router.send(of_size(COMMANDS_WAITING_BYTES_MAX + 1)));
+        assert!((&mut waiting).now_or_never().is_none());
+        drop(requests.try_recv().expect("it waits"));
+        assert!((&mut waiting).now_or_never().is_none());
+        assert_eq!(requests.len(), 2);
     }
 
     #[test]
