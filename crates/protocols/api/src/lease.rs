@@ -7,9 +7,10 @@
 
 use std::sync::Arc;
 
+use client_memory::Priority;
 use consensus::{Reading, Replica, Watch};
 use domain::{Action, Answer, Key, LeaseName, Token};
-use tokio::sync::{Semaphore, mpsc};
+use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
@@ -18,7 +19,7 @@ use wire::v1::{self, lease_service_server::LeaseService};
 
 use crate::call::{header, propose, read_state, reused_request_id};
 use crate::cluster::WallClock;
-use crate::limits::{LISTINGS_MAX, WATCH_BUFFER, WATCH_SILENCE_MAX};
+use crate::limits::{WATCH_BUFFER, WATCH_SILENCE_MAX};
 use crate::page::page;
 use crate::progress::Progress;
 use crate::refusal::{Reason, from_read, from_refusal, status_of_repeated};
@@ -32,7 +33,6 @@ pub(crate) const DATABASE: u8 = 0;
 pub struct Leases {
     replica: Replica,
     wall_ms: WallClock,
-    listings: Arc<Semaphore>,
 }
 
 /// The result of a write: its header, whether it was granted, and the lease afterwards.
@@ -54,17 +54,13 @@ impl LeaseOutcome {
 
 type WatchSender = mpsc::Sender<Result<v1::WatchResponse, Status>>;
 
-/// Holder and token that a watcher received last.
-#[derive(PartialEq, Eq)]
-struct SentLease {
-    holder: Option<String>,
-    token: Option<u64>,
-}
+/// Holder and token of a lease; `None` while it is free. A renewal changes neither.
+type Grant = Option<(Arc<[u8]>, Token)>;
 
 impl Leases {
     /// Creates the service. `wall_ms` is the clock for the audit history.
     pub fn new(replica: Replica, wall_ms: WallClock) -> Self {
-        Self { replica, wall_ms, listings: Arc::new(Semaphore::new(LISTINGS_MAX)) }
+        Self { replica, wall_ms }
     }
 
     async fn execute(&self, id: &WriteId, action: Action) -> Result<LeaseOutcome, Status> {
@@ -77,13 +73,18 @@ impl Leases {
     }
 
     /// Returns a lease with the age of its state, and without its standbys.
-    fn read_lease(&self, reading: &Reading, name: &str) -> Result<(v1::ReplyHeader, v1::Lease), Status> {
+    fn read_lease(
+        &self,
+        reading: &Reading,
+        name: &str,
+    ) -> Result<(v1::ReplyHeader, v1::Lease, Grant), Status> {
         let key = Key::new(DATABASE, name.as_bytes());
         let (header, (lease, state_age_ms)) = read_state(&self.replica, reading, |state, now| {
             (state.lease(&key, now), lease_state::age_ms(state, now, name))
         });
         let lease = lease.map_err(from_refusal)?;
-        Ok((header, v1::Lease { state_age_ms, ..to_wire(name, lease) }))
+        let grant = grant_of(lease.as_ref());
+        Ok((header, v1::Lease { state_age_ms, ..to_wire(name, lease) }, grant))
     }
 
     /// Sends a lease to a watcher: at once, after each change of its holder or token, and when progress is
@@ -94,7 +95,7 @@ impl Leases {
         let mut last_sent = None;
         let mut reading = first;
         loop {
-            let (header, lease) = match self.read_lease(&reading, name) {
+            let (header, lease, current) = match self.read_lease(&reading, name) {
                 Ok(found) => found,
                 Err(refused) => {
                     let _ = tx.send(Err(refused)).await;
@@ -102,8 +103,6 @@ impl Leases {
                 }
             };
 
-            // A renewal changes neither holder nor token, so it causes no message.
-            let current = SentLease { holder: lease.holder.clone(), token: lease.token };
             if last_sent.as_ref() != Some(&current) || progress.is_due() {
                 let message = v1::WatchResponse { header: Some(header), lease: Some(lease) };
                 if tx.send(Ok(message)).await.is_err() {
@@ -133,7 +132,7 @@ impl Leases {
     async fn wait_for_next_read(
         &self,
         name: &str,
-        sent: &SentLease,
+        sent: &Grant,
         watch: &mut Watch,
         progress: &Progress,
         tx: &WatchSender,
@@ -161,19 +160,17 @@ impl Leases {
     }
 
     /// Whether the lease on this node still has the holder and token that the watcher received last.
-    fn is_unchanged(&self, name: &str, sent: &SentLease) -> bool {
+    fn is_unchanged(&self, name: &str, sent: &Grant) -> bool {
         let key = Key::new(DATABASE, name.as_bytes());
         let state = self.replica.local();
-        match state.lease(&key, state.now()) {
-            // The key has got another type. The next read reports that to the watcher.
-            Err(_) => false,
-            Ok(None) => sent.token.is_none(),
-            Ok(Some(lease)) => {
-                let is_holder = |holder: &String| String::from_utf8_lossy(&lease.holder) == holder.as_str();
-                sent.token == Some(lease.token.as_u64()) && sent.holder.as_ref().is_some_and(is_holder)
-            }
-        }
+
+        // A key that has got another type is an error, which the next read reports to the watcher.
+        state.lease(&key, state.now()).is_ok_and(|lease| grant_of(lease.as_ref()) == *sent)
     }
+}
+
+fn grant_of(lease: Option<&domain::Lease>) -> Grant {
+    lease.map(|lease| (lease.holder.clone(), lease.token))
 }
 
 pub(crate) fn to_wire(name: &str, lease: Option<domain::Lease>) -> v1::Lease {
@@ -304,7 +301,7 @@ impl LeaseService for Leases {
         let name = request.into_inner().name;
         key(&name)?;
         let reading = self.replica.read().await.map_err(from_read)?;
-        let (header, mut lease) = self.read_lease(&reading, &name)?;
+        let (header, mut lease, _) = self.read_lease(&reading, &name)?;
         standby::add_to(&mut lease, self.replica.standbys());
         Ok(Response::new(v1::GetResponse { header: Some(header), lease: Some(lease) }))
     }
@@ -386,7 +383,6 @@ impl LeaseService for Leases {
     async fn list(&self, request: Request<v1::ListRequest>) -> Result<Response<v1::ListResponse>, Status> {
         let reading = self.replica.read().await.map_err(from_read)?;
         let request = request.into_inner();
-        let _turn = self.listings.acquire().await.expect("the semaphore is never closed");
         let (header, (leases, next_after)) = read_state(&self.replica, &reading, |state, now| {
             page(state, now, self.replica.standbys(), &request)
         });
@@ -400,7 +396,8 @@ impl LeaseService for Leases {
 
         let (tx, rx) = mpsc::channel(WATCH_BUFFER);
         let leases = self.clone();
-        tokio::spawn(async move { leases.send_changes(&name, progress, first, &tx).await });
+        let changes = async move { leases.send_changes(&name, progress, first, &tx).await };
+        tokio::spawn(Priority::Ordinary.schedule(changes));
         Ok(Response::new(ReceiverStream::new(rx)))
     }
 }

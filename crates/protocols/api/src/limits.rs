@@ -28,10 +28,6 @@ pub const LIST_LOOKS_MAX: usize = 4096;
 /// accept at most 4 MiB by default.
 pub const LIST_BYTES_MAX: usize = 1024 * 1024;
 
-/// Maximum number of pages that are built at the same time. Each occupies a shared thread for up to a
-/// millisecond.
-pub const LISTINGS_MAX: usize = 1;
-
 /// Maximum number of audit records on a page. Each has up to about 5 KiB of text.
 pub const AUDITS_MAX: usize = 100;
 

@@ -5,13 +5,15 @@
 //! replaced by that refusal, which is safe because only reads have large replies that are not vital.
 
 use std::convert::Infallible;
+use std::pin::Pin;
 use std::sync::Arc;
+use std::task::Context;
 
 use client_memory::{Full, Held, Priority, Share, with_guard};
-use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
+use futures_util::{StreamExt, stream};
 use http_body_util::{BodyExt, StreamBody};
-use hyper::body::Frame;
+use hyper::body::{Body as _, Frame};
 use tonic::Status;
 use tonic::body::Body;
 use tonic::codegen::http::{HeaderMap, Request, Response};
@@ -48,9 +50,9 @@ where
 
     let answer = services.call(request.map(|body| metered_request(body, call.clone(), priority)));
     Box::pin(async move {
-        let Ok(answer) = answer.await;
+        let Ok(answer) = priority.schedule(answer).await;
         call.resize(CALL_BYTES);
-        Ok(answer.map(|body| metered_reply(body, share, call, priority)))
+        Ok(answer.map(|body| metered_reply(timed_reply(body, priority), share, call, priority)))
     })
 }
 
@@ -66,6 +68,17 @@ fn metered_request(body: Body, call: Arc<Held>, priority: Priority) -> Body {
         Ok::<_, Status>(Frame::data(chunk))
     });
     Body::new(StreamBody::new(frames))
+}
+
+/// Counts the encoding of a reply in the time slice. It must not wait for one, because the reply's memory
+/// counts only once it is encoded.
+fn timed_reply(mut body: Body, priority: Priority) -> Body {
+    if priority == Priority::Vital || body.is_end_stream() {
+        return body;
+    }
+
+    let next_frame = move |cx: &mut Context<'_>| priority.count_time(|| Pin::new(&mut body).poll_frame(cx));
+    Body::new(StreamBody::new(stream::poll_fn(next_frame)))
 }
 
 fn metered_reply(body: Body, share: Share, call: Arc<Held>, priority: Priority) -> Body {

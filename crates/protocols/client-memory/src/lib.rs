@@ -11,13 +11,14 @@
 //! | beyond the budget | the connections that hold the most are evicted: their servers close them |
 //!
 //! Small and vital requests are never refused, so a flood costs no client its lease. Eviction bounds them
-//! too.
+//! too. Nor does a vital request wait behind ordinary ones for its thread: see [`Priority::schedule`].
 
 mod budget;
 pub mod limits;
 mod share;
 #[cfg(test)]
 mod tests;
+mod time_slice;
 
 pub use budget::{Budget, Full, Usage};
 pub use share::{Held, Priority, Share, with_guard};

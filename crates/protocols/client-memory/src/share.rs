@@ -12,7 +12,7 @@ use crate::budget::Connection;
 use crate::limits::SMALL_BYTES_MAX;
 use crate::{Budget, Full};
 
-/// Whether a large request or reply can be refused.
+/// Whether a request can be refused for its size, or delayed for others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Priority {
     Ordinary,

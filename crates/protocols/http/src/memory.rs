@@ -22,7 +22,7 @@ pub(crate) async fn metered(request: Request, next: Next, priority: Priority) ->
 
     let answer = async {
         let body = share.try_hold(BODY_COPIES * body_bytes_max(&request), priority)?;
-        let response = next.run(request).await;
+        let response = priority.schedule(next.run(request)).await;
         drop(body);
         metered_response(response, &share, priority).await
     };

@@ -152,8 +152,14 @@ impl RequestBatch {
             Some(BatchKind::Transaction | BatchKind::Waiting) => {
                 transact(self.requests, &group, &node, &mut executed).await
             }
-            Some(BatchKind::Subscription) => subscribe(self.requests, &group, &node, &mut executed).await,
-            Some(BatchKind::Read) | None => read(self.requests, &group, &node, &mut executed).await,
+            // A renewal is a write or a script, so only these can wait for others.
+            Some(BatchKind::Subscription) => {
+                Priority::Ordinary.schedule(subscribe(self.requests, &group, &node, &mut executed)).await
+            }
+            Some(BatchKind::Read) => {
+                Priority::Ordinary.schedule(read(self.requests, &group, &node, &mut executed)).await
+            }
+            None => read(self.requests, &group, &node, &mut executed).await,
         }
         executed
     }

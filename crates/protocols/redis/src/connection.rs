@@ -146,13 +146,14 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
             let must_write = self.due_bytes > 0 || self.output.len() >= FLUSH_BYTES;
             // `draining` stays true, so without this condition its arm would be ready in every iteration.
             let may_stop = !self.input_ended;
+            let transfers = self.priority_of_transfers();
 
             tokio::select! {
                 executed = finished(&mut batch), if batch.is_some() => {
                     batch = None;
                     self.finish_batch(executed);
                 }
-                written = write_or_flush(&mut self.writer, &mut self.output, must_write),
+                written = transfers.schedule(write_or_flush(&mut self.writer, &mut self.output, must_write)),
                     if must_write || self.unflushed =>
                 {
                     match written? {
@@ -160,7 +161,9 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
                         None => self.flushed(),
                     }
                 }
-                read = receive(&mut self.reader, &mut self.decoder), if may_read => self.received(read?),
+                read = transfers.schedule(receive(&mut self.reader, &mut self.decoder)), if may_read => {
+                    self.received(read?);
+                }
                 _ = draining.wait_for(|draining| *draining), if may_stop => self.stop_reading(),
                 () = client.killed.notified(), if may_stop => self.stop_reading(),
                 // These only wake the loop, which handles them at its beginning.
@@ -391,6 +394,13 @@ impl<G, S> Connection<G, S> {
             self.decoder.drop_request();
             self.refusal = Some(full);
         }
+    }
+
+    /// Returns the priority of reads and writes of the socket. Those of large requests and replies must not
+    /// delay the renewals of other clients.
+    fn priority_of_transfers(&self) -> Priority {
+        let bytes = self.decoder.waiting() + self.decoder.request_bytes() + self.output.len();
+        if bytes > SMALL_BYTES_MAX || self.refusal.is_some() { Priority::Ordinary } else { Priority::Vital }
     }
 
     /// Whether more of a pipeline may be read while a batch is executed.

@@ -6,8 +6,6 @@
 //!
 //! An authorised order may be sent once: by the cluster for a gateway account, by the bot for a direct one.
 
-use std::sync::Arc;
-
 use consensus::{Reading, Replica};
 use domain::orders::command::{OrderAction, OrderAnswer};
 use domain::orders::id::OrderId;
@@ -18,7 +16,6 @@ use domain::orders::table::Row;
 use domain::orders::tombstone::StrategyKey;
 use domain::trading::account::AccountMode;
 use domain::{AccountId, Action, Answer, Outcome, State, WallClockOffset};
-use tokio::sync::Semaphore;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 use wire::Method;
@@ -27,7 +24,7 @@ use wire::v1::{self, order_service_server::OrderService};
 use crate::call::{has_applied, header, read_state, reused_request_id};
 use crate::cluster::WallClock;
 use crate::faults::RequestErrors;
-use crate::limits::{BATCH_ORDERS_MAX, LISTINGS_MAX};
+use crate::limits::BATCH_ORDERS_MAX;
 use crate::order::page::Listing;
 use crate::order::refused::unknown_order;
 use crate::order::report::parse_form_of_reports;
@@ -61,8 +58,6 @@ pub use view::fill as fill_to_wire;
 pub struct Orders {
     replica: Replica,
     wall_ms: WallClock,
-    /// Limits the pages of lists and watches that are built at the same time.
-    listings: Arc<Semaphore>,
 }
 
 /// The reply to a submitted order.
@@ -80,7 +75,7 @@ struct Found {
 impl Orders {
     /// Creates the service. `wall_ms` is the clock for the times that people see.
     pub fn new(replica: Replica, wall_ms: WallClock) -> Self {
-        Self { replica, wall_ms, listings: Arc::new(Semaphore::new(LISTINGS_MAX)) }
+        Self { replica, wall_ms }
     }
 
     /// Records one new order. `sender` is the process that will send it to the venue: the cluster or the bot.

@@ -227,10 +227,7 @@ impl Orders {
     ) -> Result<(v1::ReplyHeader, Vec<v1::Order>, OrderId), Status> {
         // One lock covers the memory and the extent of the history, so an order that moves there is listed
         // once.
-        let (header, step) = {
-            let _turn = self.listings.acquire().await.expect("the semaphore is never closed");
-            self.read_at(reading, |view| listing.step_in_memory(view, before, room))
-        };
+        let (header, step) = self.read_at(reading, |view| listing.step_in_memory(view, before, room));
         let PageStep { mut orders, complete_from, history, present } = step;
         let Some(extent) = history else { return Ok((header, orders, complete_from)) };
 
@@ -241,7 +238,6 @@ impl Orders {
             self.replica.archive().list(&extent, query).await.map_err(|error| from_archive(&error))?;
 
         if !archived.orders.is_empty() {
-            let _turn = self.listings.acquire().await.expect("the semaphore is never closed");
             let wall_zero: WallClockOffset = reading.wall_zero;
             let state = reading.state();
             let view = View { state: &state, present, wall_zero };

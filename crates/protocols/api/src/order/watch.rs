@@ -198,15 +198,12 @@ impl Watcher {
         &self,
         reading: &Reading,
     ) -> Result<(v1::ReplyHeader, Vec<v1::Order>, Option<Serial>), ArchiveError> {
-        let (header, (mut orders, more_after, extent)) = {
-            let _turn = self.orders.listings.acquire().await.expect("the semaphore is never closed");
-            self.orders.read_at(reading, |view| {
-                let (orders, more_after) = changes(view, self.after, &self.selection);
-                let extent = HistoryExtent::may_have_changed(view.state, self.after)
-                    .then(|| HistoryExtent::of(view.state));
-                (orders, more_after, extent)
-            })
-        };
+        let (header, (mut orders, more_after, extent)) = self.orders.read_at(reading, |view| {
+            let (orders, more_after) = changes(view, self.after, &self.selection);
+            let extent = HistoryExtent::may_have_changed(view.state, self.after)
+                .then(|| HistoryExtent::of(view.state));
+            (orders, more_after, extent)
+        });
         let Some(extent) = extent else { return Ok((header, orders, more_after)) };
 
         // A changed order may have moved to the history since. Changes beyond this page belong to a later

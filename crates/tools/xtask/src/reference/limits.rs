@@ -40,8 +40,16 @@ const TABLES: [(&str, &str, &str); 13] = [
         "USERS_MAX ACCESS_TOKENS_MAX USER_LEASE_PREFIXES_MAX USER_ACCOUNTS_MAX LEASE_PREFIX_BYTES_MAX",
     ),
     ("logins", "access", "PASSWORD_BYTES_MAX FAILURES_BEFORE_PAUSE PAUSE_MS PAUSE_MS_MAX FIRST_ADMINS_MAX"),
-    ("load", "consensus", "COMMANDS_WAITING_MAX READS_WAITING_MAX LEADER_WAIT OUTCOME_WAIT"),
-    ("client memory", "client-memory", "NODE_MEMORY_PARTS BUDGET_BYTES_MIN RESERVE_PARTS SMALL_BYTES_MAX"),
+    (
+        "load",
+        "consensus",
+        "COMMANDS_WAITING_MAX COMMANDS_WAITING_BYTES_MAX SMALL_REQUEST_BYTES_MAX READS_WAITING_MAX LEADER_WAIT OUTCOME_WAIT",
+    ),
+    (
+        "client memory",
+        "client-memory",
+        "NODE_MEMORY_PARTS BUDGET_BYTES_MIN RESERVE_PARTS SMALL_BYTES_MAX TIME_SLICE",
+    ),
     (
         "grpc",
         "api",
