@@ -49,18 +49,9 @@ def port_of(node, listener):
     return BASE_PORT + 100 * node + LISTENERS[listener]
 
 
-def connect(node):
-    return socket.create_connection(("127.0.0.1", port_of(node, "redis")), TIMEOUT_S)
-
-
 def redis(node, commands):
-    with connect(node) as connection:
-        return pipeline(connection, commands)
-
-
-def pipeline(connection, commands):
-    """Sends the commands at once, and returns the line of each reply."""
-    with connection.makefile("rb") as replies:
+    """Sends a pipeline, and returns the line of each reply."""
+    with socket.create_connection(("127.0.0.1", port_of(node, "redis")), TIMEOUT_S) as connection, connection.makefile("rb") as replies:
         for command in commands:
             words = [word if isinstance(word, bytes) else str(word).encode() for word in command]
             connection.sendall(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%b\r\n" % (len(word), word) for word in words))
