@@ -91,7 +91,9 @@ class Grid(Strategy):
         for (kind, side, price), (position_side, quantity) in wanted.items():
             terms = (BTC, side, self.instrument.make_qty(quantity), self.instrument.make_price(price))
             if kind == OrderType.LIMIT:
-                order = self.order_factory.limit(*terms, post_only=True)
+                # An exit that the market has passed would be rejected as a maker for ever.
+                is_passed = self.marks[-1] < price if side == OrderSide.BUY else self.marks[-1] > price
+                order = self.order_factory.limit(*terms, post_only=not is_passed)
             else:
                 order = self.order_factory.stop_market(*terms, trigger_type=TriggerType.MARK_PRICE)
             self.submit_order(order, PositionId(f"{BTC}-{position_side}"))
