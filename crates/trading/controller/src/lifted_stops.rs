@@ -16,7 +16,7 @@ use domain::orders::order::Order;
 use domain::trading::flatten::LiftedStop;
 use domain::{Action, Serial, State};
 use tokio::time::Instant;
-use venue::{NotSentReason, Purpose, Signal};
+use venue::{NotSentReason, Purpose};
 
 use crate::account::AccountHandle;
 use crate::controller::Controller;
@@ -75,13 +75,7 @@ impl Controller {
         let stops = kill_switch::stops_giving_way(self.0.replica.local().desk(), order);
         for (id, attempt) in stops {
             let filled = self.order(id).map(|stop| stop.filled_quantity());
-            let signal = Box::pin(self.cancel(term, id, attempt, self.0.canceling.enter(vec![id]))).await;
-
-            // The exchange would have canceled the stop, if it had it.
-            let is_answered = signal == Some(Signal::Healthy);
-            if is_answered && self.order(id).is_some_and(|stop| kill_switch::may_overtake(order, &stop)) {
-                continue;
-            }
+            Box::pin(self.cancel(term, id, attempt, self.0.canceling.enter(vec![id]))).await;
 
             // The stop must be closed without a new fill: a fill would have sold coins that the order counts
             // on.

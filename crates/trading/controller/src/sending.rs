@@ -55,9 +55,7 @@ impl Controller {
             }
             OrderAnswer::Canceling { order, attempt, .. } => {
                 let guard = self.0.canceling.enter(self.with_other_leg(order));
-                let cancel = async move {
-                    controller.cancel(term, order, attempt, guard).await;
-                };
+                let cancel = async move { controller.cancel(term, order, attempt, guard).await };
                 self.spawn_traced("cancel order", order, cancel);
             }
             OrderAnswer::Replacing { canceled, order, .. } => {
@@ -219,25 +217,22 @@ impl Controller {
     }
 
     /// Sends a cancel, and records its outcome. `attempt` is the serial under which this cancel was
-    /// authorised. Returns what the answer says about the exchange; `None` if there was nothing to send.
-    pub(crate) async fn cancel(
-        &self,
-        term: u64,
-        id: OrderId,
-        attempt: Serial,
-        _guard: InFlightGuard,
-    ) -> Option<Signal> {
+    /// authorised.
+    pub(crate) async fn cancel(&self, term: u64, id: OrderId, attempt: Serial, _guard: InFlightGuard) {
         // A cancel that overtook its order would find nothing to cancel.
         self.0.placing.answered(id).await;
 
         // An order that was never authorised, and not placed by others, cannot be at the exchange.
-        let order = self.order(id).filter(|order| order.is_external() || order.authorization.is_some())?;
+        let Some(order) = self.order(id).filter(|order| order.is_external() || order.authorization.is_some())
+        else {
+            return;
+        };
         let name = order_ref(&self.0.replica.local(), &order);
-        let handle = &self.account(order.account())?;
+        let Some(handle) = &self.account(order.account()) else { return };
 
         // The bot of a direct account cancels its orders itself.
         if !self.cancels_for(handle) {
-            return None;
+            return;
         }
 
         // While the exchange throttles this address, one cancel goes first, and the others wait for its
@@ -252,7 +247,6 @@ impl Controller {
         self.record_health(handle, Call::Cancel, signal);
         self.record_cancel(handle, &order, attempt, outcome).await;
         handle.wake_reconciler_on_failure(signal);
-        Some(signal)
     }
 
     /// Records the outcome of a cancel.
@@ -342,8 +336,7 @@ impl Controller {
             state.desk().has_firm_cancel(old) && !protection::awaits_successor(state.desk(), old)
         };
         if is_cancel_open && self.order(old_id).is_some_and(|old| must_go(&old)) {
-            self.cancel(term, old_id, attempt, guards.cancel).await;
-            return;
+            return self.cancel(term, old_id, attempt, guards.cancel).await;
         }
         self.record_cancel(handle, &old, attempt, replaced.cancel).await;
         handle.wake_reconciler_on_failure(replaced.signal);

@@ -119,14 +119,12 @@ impl RiskView<'_> {
     }
 
     /// Returns the reasons against an order that have come up since it was authorised: a lost lease, a
-    /// changed account mode, or a stop of trading. Limits are not checked again. `overtaken` is the quantity
-    /// of the open stops whose place it takes.
-    pub fn send(&self, intent: &Intent, overtaken: Total, request: &CheckContext<'_>) -> Vec<Reason> {
+    /// changed account mode, or a stop of trading. Limits are not checked again.
+    pub fn send(&self, intent: &Intent, request: &CheckContext<'_>) -> Vec<Reason> {
         let (records, _) = self.records(intent);
 
         // The exposures already contain the order, so it adds nothing to them.
-        let class = self.classify(intent, Total::ZERO.minus(overtaken));
-        let mut objections = Objections::against(class, request.waivers);
+        let mut objections = Objections::against(self.classify(intent, Total::ZERO), request.waivers);
 
         objections.add(Control::Lease, check_strategy_lease(records, intent, request));
         objections.add_faults(check_account_mode(records.account, request));

@@ -205,39 +205,32 @@ async fn stand_in_leaves_with_its_position() {
     }
 }
 
-/// Returns a Spot bot without a stop, whose stand-in has got a 503, and so has an unknown outcome.
-async fn with_unknown_stand_in() -> Bot {
-    let bot = Bot::start(Market::Spot).await;
-    let failure =
-        json!({"answer": {"status": 503, "code": -1000, "msg": "Unknown error.", "executed": false}});
-    bot.harness.fault_next("POST", &failure).await;
+/// The stand-in can still appear, or can have sold already. The bot's order would then sell the holdings.
+#[tokio::test(start_paused = true)]
+async fn unknown_stand_in_holds_sales_back() {
+    let mut bot = Bot::start(Market::Spot).await;
+    let failure = json!({"status": 503, "code": -1000, "msg": "Unknown error.", "executed": false});
+    bot.harness.fault_next("POST", &json!({"answer": failure})).await;
     bot.add_under_kill_switch().await;
     within(5, "the unknown stand-in", async || bot.harness.unresolved().await == 1).await;
-
     bot.set_kill_switch(false).await;
     bot.cancel_stop().await;
-    bot
-}
 
-#[tokio::test(start_paused = true)]
-async fn unknown_stand_in_delays_no_stop() {
-    let mut bot = with_unknown_stand_in().await;
-    bot.place_stop(bot.of_entries(2), "92").await;
-    assert_eq!(bot.harness.unresolved().await, 1);
+    let quantity = parse(bot.of_entries(2));
+    for kind in [stop_loss, exit] {
+        // The gate would refuse a reducing order by itself.
+        let answer = bot
+            .harness
+            .submit_with(|intent| {
+                kind(intent);
+                (intent.quantity, intent.reduce_only) = (quantity, false);
+            })
+            .await;
 
-    // The stand-in does not come back after its proof.
-    sleep(Duration::from_secs(40)).await;
-    assert_eq!(bot.stops().await, [format!("{} at 92", bot.of_entries(2))]);
-    assert_eq!(bot.harness.unresolved().await, 0);
-}
-
-#[tokio::test(start_paused = true)]
-async fn unknown_stand_in_holds_exit_back() {
-    let mut bot = with_unknown_stand_in().await;
-    let sale = authorized_order(&bot.harness.submit(SYMBOL, Side::Sell, bot.of_entries(2)).await);
-
-    bot.harness.until_status(sale, &[Status::Denied]).await;
-    assert_eq!(bot.harness.times_sent(sale).await, 0);
+        let sale = authorized_order(&answer);
+        bot.harness.until_status(sale, &[Status::Denied]).await;
+        assert_eq!(bot.harness.times_sent(sale).await, 0);
+    }
 }
 
 /// Three round trips leave 0.000491 each, which would make the sale of the flatten 0.001 too large.

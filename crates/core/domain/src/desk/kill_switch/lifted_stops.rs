@@ -11,7 +11,7 @@ use crate::limits::REINSTATEMENTS_MAX;
 use crate::orders::table::Row;
 use crate::orders::{Order, OrderId, OrderType, Reason, Side, Status, TermAndTime};
 use crate::trading::flatten::LiftedStop;
-use crate::trading::{Market, PositionKey, Total};
+use crate::trading::{Market, PositionKey};
 use crate::{Serial, level};
 
 /// Returns the lifted and the reinstated stops of a position.
@@ -44,24 +44,6 @@ pub fn stops_giving_way(desk: DeskView<'_>, order: &Order) -> Vec<(OrderId, Seri
         .filter(|(stop, cancel)| gives_way(stop, *cancel))
         .map(|(stop, cancel)| (stop.id, cancel))
         .collect()
-}
-
-/// Returns whether an order need not wait for the proof that a stop of the cluster, which the venue has not
-/// shown, was never placed.
-///
-/// That proof takes 24 s, in which the position would have no stop. A bot's stop sells nothing by itself, and
-/// the cluster withdraws its own if that appears after all. An exit must wait, because the cluster's stop can
-/// have sold the same coins.
-pub fn may_overtake(order: &Order, stop: &Order) -> bool {
-    let is_unseen = stop.is_closing && !stop.venue.is_alive() && stop.end_at_venue().is_none();
-    is_unseen && order.is_stop_loss() && order.other_leg().is_none()
-}
-
-/// Returns the coins that an authorised order takes over from the stops that it [overtakes](may_overtake).
-pub(crate) fn overtaken_quantity(desk: DeskView<'_>, order: &Order) -> Total {
-    let stops = stops_giving_way(desk, order).into_iter().filter_map(|(id, _)| desk.orders.get(id));
-    let overtaken = stops.filter(|stop| may_overtake(order, stop));
-    overtaken.filter_map(|stop| stop.open_quantity()).map(Total::from).sum()
 }
 
 /// Returns the reasons why a position cannot get its stop back now.

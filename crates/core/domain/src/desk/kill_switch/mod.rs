@@ -22,7 +22,7 @@ pub use flatten::{
     delays_closing, flatten_rounds, flattens_of, obstacles_to_closing, reasons_against_closing,
 };
 pub use kept_stops::{is_abandoned, protective_stops_in};
-pub use lifted_stops::{lifted_stops_of, may_overtake, reasons_against_reinstating, stops_giving_way};
+pub use lifted_stops::{lifted_stops_of, reasons_against_reinstating, stops_giving_way};
 pub use residuals::{open_residuals, retry_room};
 pub use sale::{FlattenSale, flatten_sale, forecast_sale, sale_limit};
 pub use scope::{direct_orders_in, may_lack_orders, position_to_flatten, positions_to_flatten};
@@ -34,7 +34,6 @@ pub(crate) use flatten::{
 pub(crate) use kept_stops::{follow_recovery, is_canceled_though_protective, judge_kept_stops};
 pub(crate) use lifted_stops::{
     follow_lifted_stops, forget_lifted_stop, may_be_of_cluster, note_adopted_stops, note_lifted,
-    overtaken_quantity,
 };
 pub(crate) use mass_cancel::{
     advance_mass_cancel, begin_mass_cancel, leave_mass_cancels, note_in_mass_cancels,

@@ -3,7 +3,7 @@
 //! An order with a reason against it is not sent, and is recorded as not sent.
 
 use crate::desk::{DeskView, kill_switch, protection};
-use crate::orders::{Authorization, Intent, Order, Reason, TermAndTime};
+use crate::orders::{Authorization, Intent, Order, OrderId, Reason, TermAndTime};
 use crate::trading::{CheckContext, MarginAddition};
 
 /// Returns the reasons against an authorised order that have come up since: a lost lease, a kill switch,
@@ -15,7 +15,7 @@ pub fn reasons_against_sending(desk: DeskView<'_>, order: &Order, present: TermA
     if order.is_closing {
         return kill_switch::reasons_against_closing_order(desk, order, intent, present);
     }
-    reasons_since(desk, order, intent, &authorization, present)
+    reasons_since(desk, order.id, intent, &authorization, present)
 }
 
 /// Returns the reasons against an authorised amendment that have come up since, as
@@ -26,27 +26,26 @@ pub fn reasons_against_amending(desk: DeskView<'_>, order: &Order, present: Term
     };
 
     let amended = intent.amended(amendment.asked, amendment.lease.clone(), amendment.token);
-    reasons_since(desk, order, &amended, &amendment.authorization, present)
+    reasons_since(desk, order.id, &amended, &amendment.authorization, present)
 }
 
 /// Returns the reasons against a request of a bot that have come up since its authorisation.
 fn reasons_since(
     desk: DeskView<'_>,
-    order: &Order,
+    order: OrderId,
     intent: &Intent,
     authorization: &Authorization,
     present: TermAndTime,
 ) -> Vec<Reason> {
     let lease = desk.lease_of(&intent.lease);
     let request = CheckContext::new(present, authorization.sender, lease.as_ref(), authorization.wall_ms);
-    let overtaken = kill_switch::overtaken_quantity(desk, order);
 
     // An exit of a protected position can pass some controls. Its waivers are computed only if a control
     // objects.
-    let mut reasons = desk.risk().send(intent, overtaken, &request);
+    let mut reasons = desk.risk().send(intent, &request);
     if !reasons.is_empty() {
-        let waivers = protection::waivers(desk, intent, Some(order.id), &request);
-        reasons = desk.risk().send(intent, overtaken, &CheckContext { waivers, ..request });
+        let waivers = protection::waivers(desk, intent, Some(order), &request);
+        reasons = desk.risk().send(intent, &CheckContext { waivers, ..request });
     }
 
     reasons.extend(desk.disagreement());
