@@ -251,6 +251,7 @@ scripts! { Script, "tests/desk_log",
     spot_has_no_expiry
     stand_in_covers_added_coins
     stand_in_follows_canceled_exit
+    stand_in_follows_failed_bot
     stand_in_follows_failed_first_stop
     stand_in_follows_failed_stop
     stand_in_follows_first_stop

@@ -182,6 +182,9 @@ pub(crate) fn advance(desk: &mut DeskMut<'_>) {
 pub(crate) fn follow_leases(desk: &mut DeskMut<'_>, changed: &BTreeSet<Key>, end: GrantEnd) {
     bots::update_lease_timers(desk, end);
     protection::on(desk, Event::BotsEnded(changed));
+    if end != GrantEnd::Ordinary {
+        protection::on(desk, Event::BotsFailed(changed));
+    }
 }
 
 /// Follows the beginning of an epoch at `wall_ms`, which has blocked the leases.

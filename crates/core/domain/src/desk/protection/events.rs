@@ -77,6 +77,8 @@ pub(crate) enum Event<'a> {
     Recovering,
     /// These leases have another holder, or none.
     BotsEnded(&'a BTreeSet<Key>),
+    /// They have expired, or their holders have released them after a failure.
+    BotsFailed(&'a BTreeSet<Key>),
     Reconfigured,
     /// The feature level has reached [`level::PROTECTION`](crate::level::PROTECTION).
     Enabled,
@@ -156,6 +158,7 @@ pub(crate) fn on(desk: &mut DeskMut<'_>, event: Event<'_>) {
         Event::MassCancelBegun => owed_stops::review_all(desk),
         Event::Recovering => owed_stops::forget_all(desk),
         Event::BotsEnded(leases) => watches::note_ended_bots(desk, leases),
+        Event::BotsFailed(leases) => owed_stops::note_failed_bots(desk, leases),
         Event::Reconfigured => {
             watches::follow_all_watches(desk);
             owed_stops::review_all(desk);

@@ -5,6 +5,8 @@
 //! a larger one, and the cancel is refused. The added coins would then have no stop, even after the release.
 //! So the cluster notes the terms of the bot's stop, and the leader places a *stand-in stop* for those coins.
 
+use std::collections::BTreeSet;
+
 use super::{Counted, PositionStops, position_stops, watches};
 use crate::desk::{DeskMut, DeskView};
 use crate::limits::{STAND_IN_WAIT_MS, UNCOVERED_MS_MAX};
@@ -12,8 +14,9 @@ use crate::orders::order::Sender;
 use crate::orders::table::Row;
 use crate::orders::{Intent, Order, OrderId, Reason, Side, Status, StopKind};
 use crate::trading::protection::{OwedStop, StopEnd, StopTerms};
+use crate::trading::strategy::Strategy;
 use crate::trading::{CheckContext, Market, Overlap, PositionKey, Total};
-use crate::{LogTime, level};
+use crate::{Key, LogTime, level};
 
 // The beginning of a debt.
 
@@ -117,16 +120,34 @@ pub(super) fn note_authorized(desk: &mut DeskMut<'_>, order: OrderId) {
 }
 
 /// Follows a command that may have begun an obstacle. A bot that was about to place its next stop may now be
-/// stuck with a refusal in another symbol, and never ask for it. One that has let [`UNCOVERED_MS_MAX`] pass
-/// wanted none.
+/// stuck with a refusal in another symbol, and never ask for it.
 pub(super) fn note_obstacles(desk: &mut DeskMut<'_>) {
+    for key in positions_expecting_stop(desk.view()) {
+        owe_if_obstructed(desk, &key);
+    }
+}
+
+/// Follows leases that have expired, or whose holders have failed. The standby has had to wait for the lease,
+/// and must still start, so the cluster places the stops that were due.
+pub(super) fn note_failed_bots(desk: &mut DeskMut<'_>, leases: &BTreeSet<Key>) {
+    let wants_stops_without_bot = |strategy: &Strategy| {
+        leases.contains(&strategy.lease.key())
+            && (strategy.keep_stops || strategy.cancel_after_lease_loss_ms.is_none())
+    };
+
+    for key in positions_expecting_stop(desk.view()) {
+        if desk.view().strategy_of(&key).is_some_and(wants_stops_without_bot) {
+            owe(desk, &key, None);
+        }
+    }
+}
+
+/// Returns the positions whose next stop is due. A bot that has let [`UNCOVERED_MS_MAX`] pass wanted none.
+fn positions_expecting_stop(desk: DeskView<'_>) -> Vec<PositionKey> {
     let is_recent = |due_at: LogTime| desk.clock.now < due_at.plus_ms(UNCOVERED_MS_MAX);
     let watches = desk.trading.protection.watches.iter();
     let expecting = watches.filter(|(_, watch)| watch.next_stop_due_at.is_some_and(is_recent));
-
-    for key in Vec::from_iter(expecting.map(|(key, _)| key.clone())) {
-        owe_if_obstructed(desk, &key);
-    }
+    expecting.map(|(key, _)| key.clone()).collect()
 }
 
 /// Expects a stop from a bot that has had one, and owes it at once if an obstacle lasts.

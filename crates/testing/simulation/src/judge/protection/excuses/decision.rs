@@ -43,8 +43,8 @@ fn was_refused(record: &Record, strategy: &str, time: &Range<u64>) -> bool {
     })
 }
 
-/// Returns whether a control or an outage came between `stop` and an entry or a cancel in `time`, after which
-/// the bot was to place its next stop.
+/// Returns whether a control, an outage or the end of the lease came between `stop` and an entry or a cancel
+/// in `time`, after which the bot was to place its next stop.
 fn was_obstructed(record: &Record, stop: &Order, time: &Range<u64>) -> bool {
     let is_entry =
         |trade: &&Trade| trade.strategy == stop.strategy && trade.quantity * stop.quantity < Decimal::ZERO;
@@ -58,7 +58,15 @@ fn was_obstructed(record: &Record, stop: &Order, time: &Range<u64>) -> bool {
         // The cluster takes a while to recover from an outage.
         commands.any(|command| command.act.control().is_some())
             || record.has_outage_in(at_ms.saturating_sub(RECOVERY_MS)..time.end)
+            || has_lease_lapsed(record, &stop.strategy, at_ms..time.end + IN_FLIGHT_MS)
     })
+}
+
+/// Returns whether a grant or a renewal has ended in `time`, and the bot had not certainly renewed it.
+fn has_lease_lapsed(record: &Record, strategy: &str, time: Range<u64>) -> bool {
+    let held = || record.leases.iter().filter(|(holder, _)| holder == strategy).map(|(_, held)| held);
+    let is_renewed = |end_ms: u64| held().any(|next| next.start + IN_FLIGHT_MS < end_ms && next.end > end_ms);
+    held().any(|last| time.contains(&last.end) && !is_renewed(last.end))
 }
 
 /// Excuses the cancel of a stop that the cluster had placed, if that left no position bare. After a restore
