@@ -256,6 +256,7 @@ scripts! { Script, "tests/desk_log",
     stand_in_follows_failed_stop
     stand_in_follows_first_stop
     stand_in_follows_late_obstacle
+    stand_in_follows_moved_position
     stand_in_follows_recent_fill
     stand_in_follows_refused_stop
     stand_in_follows_trailing_stop

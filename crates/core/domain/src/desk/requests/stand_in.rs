@@ -187,6 +187,8 @@ fn is_surplus(desk: DeskView<'_>, key: &PositionKey, stop: &Order) -> bool {
         return protection::position_behind(desk, stop).is_none();
     }
 
+    // Like its bot's own stops, it follows a position that has moved to another strategy.
+    let key = &protection::position_behind(desk, stop).unwrap_or_else(|| key.clone());
     let needed = PositionStops::of(desk, key).cover_by(Counted::ConfirmedExcept(stop.id)).uncovered;
     let greatest = needed.plus(excess_max(desk.trading.held(key)));
     let is_too_large =
