@@ -91,11 +91,12 @@ impl Router {
         let overloaded = |what| vec![Err(ProposeError::Overloaded(what)); count];
 
         // The permits are held until the answer, so they also limit the commands that have left the queue.
-        let Some(command_permits) = acquire(&self.room, count) else {
-            return overloaded("too many unanswered commands at this node");
-        };
+        // The bytes come first, so that a request that waits for them takes no room from a renewal.
         let Some(byte_permits) = self.wait_for_bytes(size(&commands)).await else {
             return overloaded("too many bytes of unanswered commands at this node");
+        };
+        let Some(command_permits) = acquire(&self.room, count) else {
+            return overloaded("too many unanswered commands at this node");
         };
         let permits = QueuePermits { _commands: command_permits, _bytes: byte_permits };
 
