@@ -19,8 +19,8 @@ pub const ENTRIES_IN_FLIGHT_MAX: usize = 2;
 /// Commands that entered at this node and have no answer yet. Beyond this a proposal is refused as overload.
 pub const COMMANDS_WAITING_MAX: usize = 65_536;
 
-/// Bytes of the large requests among them. A renewal queues behind that much, so it is only enough to keep the
-/// leader busy. Further large requests wait for room, as long as for a leader.
+/// Bytes of the large requests among them. A renewal queues behind that much, so it is only enough to keep
+/// the leader busy. Further large requests wait for room, as long as for a leader.
 pub const COMMANDS_WAITING_BYTES_MAX: usize = 8 * BATCH_BYTES_MAX;
 
 /// Size up to which a request never waits for that room. A renewal or a list of two orders fits.

@@ -109,8 +109,8 @@ impl Router {
         receiver.await.unwrap_or_else(|_| vec![Err(ProposeError::Unknown); count])
     }
 
-    /// Waits until a request of this size has room; `None` if that takes too long. Small requests overtake the
-    /// large ones that wait here.
+    /// Waits until a request of this size has room; `None` if that takes too long. Small requests overtake
+    /// the large ones that wait here.
     async fn wait_for_bytes(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
         let needed = if bytes <= SMALL_REQUEST_BYTES_MAX { 0 } else { bytes.min(COMMANDS_WAITING_BYTES_MAX) };
         if let Some(permits) = acquire(&self.room_bytes, needed) {
