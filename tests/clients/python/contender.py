@@ -20,6 +20,9 @@ TRIES = 5
 
 now = time.monotonic
 
+# The first use of a library imports its modules, and Python can deadlock if several threads do that at once.
+first_use = threading.Lock()
+
 
 class Library:
     """`seconds` is the lock time; None means that a lock does not expire."""
@@ -57,7 +60,8 @@ class Contender:
 
     def run(self):
         try:
-            self.say(version=self.version, did=self.did())
+            with first_use:
+                self.say(version=self.version, did=self.did())
             self.contend()
         except Exception as error:
             self.say(wrong=f"{type(error).__name__}: {error}")
