@@ -87,6 +87,13 @@ mod tests {
 
     const READS: usize = 50;
 
+    fn work_for(time: Duration) {
+        let began = Instant::now();
+        while began.elapsed() < time {
+            std::hint::spin_loop();
+        }
+    }
+
     /// Wakes reads that each take a whole slice, and then a renewal. Returns how many reads ran before it.
     async fn reads_before_renewal(priority_of_reads: Priority) -> usize {
         let quorum_round = watch::Sender::new(());
@@ -97,7 +104,7 @@ mod tests {
             let (mut round, finished) = (quorum_round.subscribe(), finished.clone());
             reads.push(tokio::spawn(priority_of_reads.schedule(async move {
                 round.changed().await.unwrap();
-                std::thread::sleep(TIME_SLICE);
+                work_for(TIME_SLICE);
                 finished.fetch_add(1, Relaxed);
             })));
         }
