@@ -7,11 +7,12 @@
 
 use std::cell::Cell;
 use std::future::poll_fn;
-use std::pin::pin;
+use std::pin::Pin;
 use std::sync::Arc;
 use std::task::Poll;
 use std::time::Duration;
 
+use futures_util::future::Either;
 use tokio::sync::Mutex;
 use tokio::task::yield_now;
 use tokio::time::Instant;
@@ -28,18 +29,11 @@ thread_local! {
 
 impl Priority {
     /// Runs the work of a request. An ordinary one takes each step within its thread's time slice.
-    pub async fn schedule<F: Future>(self, work: F) -> F::Output {
-        let mut work = pin!(work);
-        loop {
-            if self == Self::Ordinary && is_used_up() {
-                next_slice().await;
-            }
-
-            let step = poll_fn(|context| Poll::Ready(self.count_time(|| work.as_mut().poll(context)))).await;
-            match step {
-                Poll::Ready(output) => return output,
-                Poll::Pending => until_woken().await,
-            }
+    pub fn schedule<F: Future>(self, work: F) -> impl Future<Output = F::Output> {
+        match self {
+            Self::Vital => Either::Left(work),
+            // Boxed, because every idle connection would otherwise have room for the waiting.
+            Self::Ordinary => Either::Right(Box::pin(in_slices(Box::pin(work)))),
         }
     }
 
@@ -53,6 +47,20 @@ impl Priority {
         let result = step();
         USED.set(USED.get() + began.elapsed());
         result
+    }
+}
+
+async fn in_slices<F: Future>(mut work: Pin<Box<F>>) -> F::Output {
+    loop {
+        if is_used_up() {
+            next_slice().await;
+        }
+
+        let step = poll_fn(|cx| Poll::Ready(Priority::Ordinary.count_time(|| work.as_mut().poll(cx)))).await;
+        match step {
+            Poll::Ready(output) => return output,
+            Poll::Pending => until_woken().await,
+        }
     }
 }
 
