@@ -44,6 +44,9 @@ const MEASURING_TIME: Duration = Duration::from_secs(3);
 /// Largest memory of a node for each idle client: the few kilobytes of its tasks and tables.
 const IDLE_BYTES_MAX: u64 = 8 * 1024;
 
+/// Clients that connect at once while that memory is measured.
+const WAVE: usize = 200;
+
 /// Maximum ratio of the median time of a lock beside idle clients to that without them, and the slack on top.
 const MEDIAN_RATIO_MAX: u32 = 2;
 const MEDIAN_SLACK: Duration = Duration::from_millis(2);
@@ -153,7 +156,11 @@ async fn memory_of_idle_client(cluster: &Cluster, node: u64) -> Result<u64> {
     let pid = cluster.pid(node).await?;
     let without = process::resident_bytes(pid)?;
 
-    let crowd = in_time(IdleClients::connect_all(cluster.redis(node), IDLE)).await?;
+    // They come in waves, because the allocator keeps the memory of requests that were in flight together.
+    let mut crowd = Vec::new();
+    for connected in (0..IDLE).step_by(WAVE) {
+        crowd.push(in_time(IdleClients::connect_all(cluster.redis(node), WAVE.min(IDLE - connected))).await?);
+    }
     wait_connected(cluster, node, IDLE as u64).await?;
     let growth = process::resident_bytes(pid)?.saturating_sub(without);
 
