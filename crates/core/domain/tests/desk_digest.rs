@@ -488,6 +488,7 @@ pub(crate) const CHANGES: &[Change] = &[
     ("watch, side", |image| watch(image).side = Side::Buy),
     ("watch, uncovered", |image| watch(image).uncovered_since = Some(LogTime::ZERO)),
     ("watch, next stop", |image| watch(image).next_stop_due_at = Some(LogTime::ZERO)),
+    ("watch, was protected", |image| watch(image).was_protected = true),
     ("watch, acknowledged", |image| watch(image).acknowledged = Some(Serial(0))),
     ("reservation", |image| watch(image).passes = [(OrderId(Serial(1)), SuccessorPass::Stop)].into()),
     ("reservation, stop", |image| {

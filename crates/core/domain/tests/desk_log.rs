@@ -17,7 +17,7 @@
 //! | `oco sell Q SYMBOL … target=P [target_type=T] [target_stop=P] [target_key=K]` | submits an OCO list: the stop leg as an order, and a target whose key is that of the stop with `.t` |
 //! | `cancel KEY [lease=L] [token=N] [mode=M]`, `cancel KEY by=NAME` | requests a cancel under a lease, as an operator, or with `by=cluster` as the leader |
 //! | `venue KEY FACT…`, `bot KEY FACT…` | reports a fact, as in `tests/orders.rs`; `as=client` names the order by its client order id. Without KEY, `as=venue` names it by the venue order id `id=V`, and `client=TEXT` by a client order id of any cluster; `account=A`, `symbol=S` report it for another account or symbol; `created=MS` is the time of its creation |
-//! | `stand_in KEY` | takes the step that is due for the stand-in stops of that order's position |
+//! | `stand_in KEY [strategy=S]` | takes the step that is due for the stand-ins of that order's position |
 //! | `suspend SCOPE [NAME] [freeze\|flatten]`, `resume SCOPE [NAME]`, `show entries` | `tenure stop` and `resume`; prints the entries that the leader must cancel |
 //! | `resolve KEY` | resolves an order as an operator |
 //! | `adopt ORDER… [strategy=S]`, `show adoption\|late_adoption` | gives orders of `main` to a strategy, by default `mm`; prints what a dry run for `mm` selects, and its warnings; a late one names all futures stops. A report has another program's client order id in `name=` |
@@ -257,6 +257,7 @@ scripts! { Script, "tests/desk_log",
     stand_in_follows_first_stop
     stand_in_follows_late_obstacle
     stand_in_follows_moved_position
+    stand_in_follows_new_owner
     stand_in_follows_recent_fill
     stand_in_follows_refused_stop
     stand_in_follows_trailing_stop
@@ -272,6 +273,7 @@ scripts! { Script, "tests/desk_log",
     stand_in_outlasts_filled_target
     stand_in_outlasts_flatten
     stand_in_outlasts_its_strategy
+    stand_in_outlasts_last_strategy
     stand_in_outlasts_other_stop
     stand_in_respects_partial_cover
     stand_in_spares_unactivated_stop
@@ -607,7 +609,10 @@ impl Script {
             }
             "stand_in" => {
                 let order = self.order(args)?;
-                let position = self.state.orders().get(order).ok_or("no such order")?.position_key();
+                let mut position = self.state.orders().get(order).ok_or("no such order")?.position_key();
+                if let Some(strategy) = args.take_key("strategy") {
+                    position.holder = Holder::Strategy(name(strategy));
+                }
                 Action::Order(Box::new(OrderAction::StandIn(StandIn { position, wall_ms: None })))
             }
             "resolve" => {

@@ -46,6 +46,8 @@ pub struct Watch {
     pub next_stop_due_at: Option<LogTime>,
     /// Terms of the bot's last stop, if the exchange has not taken it.
     pub failed_stop: Option<StopTerms>,
+    /// Whether the position's strategy had `protect_positions` when it left the desk.
+    pub was_protected: bool,
 }
 
 /// Stop that the cluster must place for the uncovered part of a position, because it has kept the bot from
@@ -157,6 +159,7 @@ impl Watch {
             owed_stop: None,
             next_stop_due_at: None,
             failed_stop: None,
+            was_protected: false,
         }
     }
 
@@ -171,6 +174,7 @@ impl Watch {
             owed_stop,
             next_stop_due_at,
             failed_stop,
+            was_protected,
         } = self;
         hasher.u64(*side as u64).option(uncovered_since.map(LogTime::as_ns));
         hasher.option(acknowledged.map(|serial| serial.0)).u64(passes.len() as u64);
@@ -194,6 +198,9 @@ impl Watch {
         }
         if let Some(terms) = failed_stop {
             terms.feed(hasher.bytes(b"failed stop"));
+        }
+        if *was_protected {
+            hasher.bytes(b"was protected");
         }
     }
 }

@@ -71,6 +71,6 @@ fn carry_over(desk: &mut DeskMut<'_>, before: &Configuration, wall_ms: i64) {
     desk.trading.move_positions_to_owners();
     adoption::move_orders_to_owners(desk);
     kill_switch::drop_unconfigured_flattens(desk);
-    protection::on(desk, Event::Reconfigured);
+    protection::on(desk, Event::Reconfigured(before));
     bots::update_lease_timers(desk, GrantEnd::Ordinary);
 }

@@ -17,7 +17,7 @@ use crate::trading::journal::entry::{BalanceChange, BookedPayment, BookedTrade};
 use crate::trading::journal::lot::Effect;
 use crate::trading::journal::{Kind, Movement, Payment, Trade};
 use crate::trading::venue::Instrument;
-use crate::trading::{Market, PositionKey};
+use crate::trading::{Holder, Market, PositionKey, Trading};
 
 const MINUTE_MS: i64 = 60_000;
 
@@ -38,6 +38,7 @@ pub(crate) fn count_fills(
     let now_ms = desk.clock.wall_ms().unwrap_or_default();
     let is_restored = after.restored_id().is_some();
     let returned = is_restored.then(|| desk.trading.configuration.returned(&after.position_key())).flatten();
+    let receiver = returned.or_else(|| position_of_new_owner(desk.trading, after));
 
     // The opening positions of a futures account have the earlier fills of an order that was open then.
     let balances = desk.trading.balances.get(after.account()).filter(|_| after.market == Market::Linear);
@@ -50,7 +51,7 @@ pub(crate) fn count_fills(
         if venue_ms < opened_ms {
             continue;
         }
-        if let Some(position) = &returned {
+        if let Some(position) = &receiver {
             change.execution.key = position.clone();
         }
 
@@ -61,7 +62,19 @@ pub(crate) fn count_fills(
     }
 
     book_trades(desk, without_repetitions(trades));
-    returned
+    receiver
+}
+
+/// Returns the futures position into which that of an order has moved, because its symbol has a new owner.
+/// The order acts on the venue's one position, so its fills must follow.
+fn position_of_new_owner(trading: &Trading, order: &Order) -> Option<PositionKey> {
+    let owner = trading.configuration.owner_of(order.account(), order.symbol())?;
+    if order.acting_strategy()? == owner {
+        return None;
+    }
+
+    let former = order.position_key();
+    trading.held(&former).is_zero().then(|| former.held_by(Holder::Strategy(owner.clone())))
 }
 
 /// Returns the change as it is. Only a checker gets another result, which the verification must repair.

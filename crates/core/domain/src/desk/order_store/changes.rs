@@ -40,7 +40,7 @@ pub(crate) fn put_order_with(desk: &mut DeskMut<'_>, mut after: Order, trades: &
     // stored version.
     let position_before = desk.trail.is_observed().then(|| desk.trading.quantity(&after.position_key()));
     let changes = ExecutionChange::between(before.as_deref(), &after, trades, desk.clock.level);
-    let returned = journal::count_fills(desk, before.as_deref(), &after, changes);
+    let receiver = journal::count_fills(desk, before.as_deref(), &after, changes);
     kill_switch::note_in_mass_cancels(desk, &after);
 
     let after = Row::new(after);
@@ -55,7 +55,7 @@ pub(crate) fn put_order_with(desk: &mut DeskMut<'_>, mut after: Order, trades: &
     if desk.clock.level >= level::RISK_RULES {
         follow_order(desk, &after);
     }
-    if let Some(position) = returned {
+    if let Some(position) = receiver {
         follow_position(desk, &position);
     }
 }

@@ -7,7 +7,7 @@ use crate::desk::DeskMut;
 use crate::orders::{Intent, Order, OrderId, Reason};
 use crate::trading::incident::IgnoredPrice;
 use crate::trading::protection::StopEnd;
-use crate::trading::{Overlap, PositionKey};
+use crate::trading::{Configuration, Overlap, PositionKey};
 use crate::{Key, LeaseName};
 
 /// Change elsewhere in the desk that can concern the stops or the exits of a position.
@@ -79,7 +79,8 @@ pub(crate) enum Event<'a> {
     BotsEnded(&'a BTreeSet<Key>),
     /// They have expired, or their holders have released them after a failure.
     BotsFailed(&'a BTreeSet<Key>),
-    Reconfigured,
+    /// The desk has changed, and this was its configuration before.
+    Reconfigured(&'a Configuration),
     /// The feature level has reached [`level::PROTECTION`](crate::level::PROTECTION).
     Enabled,
 }
@@ -159,8 +160,9 @@ pub(crate) fn on(desk: &mut DeskMut<'_>, event: Event<'_>) {
         Event::Recovering => owed_stops::forget_all(desk),
         Event::BotsEnded(leases) => watches::note_ended_bots(desk, leases),
         Event::BotsFailed(leases) => owed_stops::note_failed_bots(desk, leases),
-        Event::Reconfigured => {
+        Event::Reconfigured(before) => {
             watches::follow_all_watches(desk);
+            watches::note_departed_strategies(desk, before);
             owed_stops::review_all(desk);
         }
         Event::Enabled => fills::write_off_earlier_fees(desk),

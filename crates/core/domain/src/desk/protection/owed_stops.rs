@@ -86,14 +86,19 @@ pub(super) fn note_failed_stop(desk: &mut DeskMut<'_>, order: &Order) {
 pub(super) fn note_fills(desk: &mut DeskMut<'_>, before: &Order, order: &Order) {
     // The position grows with the trades, and a report of the filled quantity can come before them.
     let booked = |order: &Order| order.venue.filled().saturating_minus(order.venue.missing());
+    if booked(order) <= booked(before) || order.strategy().is_none() {
+        return;
+    }
 
-    let key = order.position_key();
-    let is_filled_entry = booked(order) > booked(before)
-        && can_be_owed(desk.view(), &key)
-        && order.side() == Some(desk.risk().closing_side(&key).opposite());
+    let key = position_stops::current_holder(desk.view(), order.position_key());
+    if !can_be_owed(desk.view(), &key) || order.side() != Some(desk.risk().closing_side(&key).opposite()) {
+        return;
+    }
+    expect_next_stop_of_known_terms(desk, &key);
 
-    if is_filled_entry {
-        expect_next_stop_of_known_terms(desk, &key);
+    // The bot of the entry can place no stop for a position that has moved to another strategy.
+    if key != order.position_key() {
+        owe(desk, &key, None);
     }
 }
 

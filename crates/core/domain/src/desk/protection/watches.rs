@@ -9,7 +9,7 @@ use super::{Counted, Cover, PositionStops, incidents, lost_stops, position_stops
 use crate::desk::{DeskMut, DeskView};
 use crate::orders::{Intent, Order, OrderId, Status};
 use crate::trading::protection::{EndedStop, StopEnd, Watch};
-use crate::trading::{Holder, PositionKey, Total};
+use crate::trading::{Configuration, Holder, PositionKey, Total};
 use crate::{Key, level};
 
 // The end of a stop.
@@ -200,6 +200,22 @@ pub(super) fn note_stop_not_moved(desk: &mut DeskMut<'_>, key: &PositionKey) {
         }
     });
     follow_watches(desk, key);
+}
+
+// The end of a strategy.
+
+/// Keeps the positions of a strategy protected after it has left the desk, and its settings with it.
+pub(super) fn note_departed_strategies(desk: &mut DeskMut<'_>, before: &Configuration) {
+    if desk.clock.level < level::STAND_IN_STOPS {
+        return;
+    }
+
+    for key in Vec::from_iter(desk.trading.position_keys().cloned()) {
+        let former = key.holder.strategy().and_then(|id| before.strategy(id));
+        if let Some(former) = former.filter(|_| desk.view().strategy_of(&key).is_none()) {
+            change_watch(desk, &key, |watch| watch.was_protected = former.protect_positions);
+        }
+    }
 }
 
 // The return of cover.

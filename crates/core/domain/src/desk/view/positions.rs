@@ -37,13 +37,16 @@ impl<'a> DeskView<'a> {
     /// Returns whether a position is *protected*: the setting `protect_positions` holds for it.
     ///
     /// The position of restored orders can be any strategy's, and a strategy that has left the desk has no
-    /// settings any more. Such a position is protected if any strategy on its account has the setting.
+    /// settings any more. Such a position is protected if any strategy on its account has the setting, or if
+    /// its own had it to the last.
     pub(crate) fn protects(self, key: &PositionKey) -> bool {
         let asks =
             |strategy: &Strategy| strategy.protect_positions && strategy.accounts.contains(&key.account);
+        let was_protected = || self.trading.protection.watches.get(key).is_some_and(|it| it.was_protected);
+
         let is_asked = match self.strategy_of(key) {
             Some(strategy) => strategy.protect_positions,
-            None => self.trading.configuration.strategies().any(asks),
+            None => self.trading.configuration.strategies().any(asks) || was_protected(),
         };
         is_asked && self.is_under_protection(&key.account)
     }

@@ -735,10 +735,10 @@ fn protection() -> BoxedStrategy<Protection> {
         option::of(serial()),
         option::of(failed),
         btree_map(serial().prop_map(OrderId), pass, 0..3),
-        (option::of(owed), option::of(time()), option::of(terms)),
+        (option::of(owed), option::of(time()), option::of(terms), any::<bool>()),
     )
         .prop_map(|(side, ended_stop, uncovered_since, acknowledged, failed_exits, passes, stops)| {
-            let (owed_stop, next_stop_due_at, failed_stop) = stops;
+            let (owed_stop, next_stop_due_at, failed_stop, was_protected) = stops;
             Watch {
                 side,
                 ended_stop,
@@ -749,6 +749,7 @@ fn protection() -> BoxedStrategy<Protection> {
                 owed_stop,
                 next_stop_due_at,
                 failed_stop,
+                was_protected,
             }
         });
 
