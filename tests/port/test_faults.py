@@ -13,6 +13,9 @@ from rest import MARKET, OCO, RESTING, Socket
 
 PLACEMENTS_MAX = 1024
 
+# The number of times that Freqtrade repeats a cancel.
+RETRIES = 4
+
 OPEN_ORDERS = {"method": "GET", "path": "/api/v3/openOrders"}
 CANCEL = {"method": "DELETE", "path": "/api/v3/order"}
 ETH = {**RESTING, "symbol": "ETHUSDT", "quantity": "0.01", "price": "2900"}
@@ -75,6 +78,13 @@ class LostList(Faults):
         with ThreadPoolExecutor() as pool:
             leg = {"symbol": OCO["symbol"], "orderId": placed["orders"][0]["orderId"]}
             self.assert_refused(pool.submit(self.port.send, "DELETE order", leg).result(timeout=6), -1007, status=408)
+
+        # Nor may its retries, so they wait for no further cancel.
+        for _ in range(RETRIES):
+            self.assert_refused(self.port.send("DELETE order", leg), -1007, status=408)
+        cancels = [request for request in self.desk.control("ledger")["requests"] if request["door"].startswith("DELETE")]
+        self.assertIn(len(cancels), range(1, RETRIES))
+
         self.assertEqual(self.stream.executions(6), ["EXEC_STARTED", "NEW NEW", "NEW NEW", "EXPIRED EXPIRED", "EXPIRED EXPIRED", "ALL_DONE"])
         self.assertEqual([order["status"] for order in self.desk.orders().values()], ["NEVER_PLACED"] * 2)
 

@@ -2,9 +2,11 @@
 //! the exchange's evidence. Without that evidence a cancel never succeeds, and never reports its order as
 //! gone. The cancel of a leg cancels its whole list.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures_util::future::join_all;
+use parking_lot::Mutex;
 use tenure_client::{Client, Error, Reason, request_id, v1};
 use tokio::time::{Instant, sleep};
 
@@ -21,6 +23,24 @@ pub(crate) enum Canceling {
     Authorized,
     /// The order is closed, unknown, or being canceled already.
     Nothing,
+}
+
+/// The orders in doubt whose cancel was answered *unknown* within the last [`UNKNOWN_ORDER_WAIT`]. A bot that
+/// retries at once gets that answer again without a wait. Freqtrade tries five times, and meanwhile manages
+/// no other position, while the price of its next exit grows old.
+#[derive(Default)]
+pub(crate) struct UnconfirmedCancels(Mutex<BTreeMap<u64, Instant>>);
+
+impl UnconfirmedCancels {
+    fn add(&self, id: u64) {
+        self.0.lock().insert(id, Instant::now());
+    }
+
+    fn has(&self, id: u64) -> bool {
+        let mut answered_at = self.0.lock();
+        answered_at.retain(|_, at| at.elapsed() < UNKNOWN_ORDER_WAIT);
+        answered_at.contains_key(&id)
+    }
 }
 
 impl Port {
@@ -51,6 +71,10 @@ impl Port {
         ids: &[u64],
         deadline: Deadline,
     ) -> Result<Group, Refusal> {
+        if self.unconfirmed_cancels.has(ids[0]) && self.is_in_doubt(ids[0]) {
+            return Err(Refusal::cancel_unconfirmed(ids[0]));
+        }
+
         // One cancel covers both legs. But the log may have closed a leg that the view still has as open, so
         // the next leg is tried if a cancel does nothing.
         for &id in ids {
@@ -109,7 +133,7 @@ impl Port {
         let id = ids[0];
 
         // An order that was never placed closes only with the proof of that, long after the deadline.
-        let is_in_doubt = self.view.get(id).is_some_and(|order| order.has_unknown_outcome);
+        let is_in_doubt = self.is_in_doubt(id);
         let limit = if is_in_doubt {
             deadline.limit.min(Instant::now() + UNKNOWN_ORDER_WAIT)
         } else {
@@ -118,7 +142,15 @@ impl Port {
         let group = self.wait_for(id, limit, |group| cancel_result(group, ids).is_some()).await;
 
         let result = group.and_then(|group| cancel_result(&group, ids));
+        if result.is_none() && is_in_doubt {
+            self.unconfirmed_cancels.add(id);
+        }
         result.unwrap_or_else(|| Err(Refusal::cancel_unconfirmed(id)))
+    }
+
+    /// Returns whether it is unknown if the exchange has an order.
+    fn is_in_doubt(&self, id: u64) -> bool {
+        self.view.get(id).is_some_and(|order| order.has_unknown_outcome)
     }
 }
 

@@ -84,6 +84,7 @@ struct Port {
     view: view::View,
     placements: place::Placements,
     disowned: disowned::Disowned,
+    unconfirmed_cancels: cancel::UnconfirmedCancels,
     exchange: public::Exchange,
     traffic: Traffic,
     /// The bot's state files, if it has any.

@@ -15,6 +15,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 use venue::{Connect, Endpoint};
 
+use crate::cancel::UnconfirmedCancels;
 use crate::cluster::{Deadline, configuration};
 use crate::desk::Desk;
 use crate::dialect::Dialect;
@@ -252,6 +253,7 @@ impl Settings {
             view: View::new(dialect.order_events),
             placements: Placements::default(),
             disowned: Disowned::default(),
+            unconfirmed_cancels: UnconfirmedCancels::default(),
             exchange,
             traffic: grant.traffic.clone(),
             files: grant.files.clone(),
