@@ -23,7 +23,7 @@ pub const COMMANDS_WAITING_MAX: usize = 65_536;
 /// the leader busy. Further large requests wait for room, as long as for a leader.
 pub const COMMANDS_WAITING_BYTES_MAX: usize = 8 * BATCH_BYTES_MAX;
 
-/// Size up to which a request never waits for that room. A renewal or a list of two orders fits.
+/// Size up to which a request never waits for that room. A renewal fits, and orders of any size pass too.
 pub const SMALL_REQUEST_BYTES_MAX: usize = 2 * 1024;
 
 /// Submissions in the queue for a leader's next entry.

@@ -17,7 +17,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use domain::{Answer, Command, Outcome, Refusal, RequestId};
+use domain::{Action, Answer, Command, Outcome, Refusal, RequestId};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use planted::Bug;
@@ -92,7 +92,7 @@ impl Router {
 
         // The permits are held until the answer, so they also limit the commands that have left the queue.
         // The bytes come first, so that a request that waits for them takes no room from a renewal.
-        let Some(byte_permits) = self.wait_for_bytes(size(&commands)).await else {
+        let Some(byte_permits) = self.wait_for_bytes(&commands).await else {
             return overloaded("too many bytes of unanswered commands at this node");
         };
         let Some(command_permits) = acquire(&self.room, count) else {
@@ -109,10 +109,14 @@ impl Router {
         receiver.await.unwrap_or_else(|_| vec![Err(ProposeError::Unknown); count])
     }
 
-    /// Waits until a request of this size has room; `None` if that takes too long. Small requests overtake
-    /// the large ones that wait here.
-    async fn wait_for_bytes(&self, bytes: usize) -> Option<OwnedSemaphorePermit> {
-        let needed = if bytes <= SMALL_REQUEST_BYTES_MAX { 0 } else { bytes.min(COMMANDS_WAITING_BYTES_MAX) };
+    /// Waits until a request has room; `None` if that takes too long. Small requests overtake the large ones
+    /// that wait here. So do orders, which can be exits, and the commands that stop trading.
+    async fn wait_for_bytes(&self, commands: &[Command]) -> Option<OwnedSemaphorePermit> {
+        let is_urgent = |it: &Command| matches!(it.action, Action::Order(_)) || it.action.stops_trading();
+        let bytes = size(commands);
+        let overtakes = bytes <= SMALL_REQUEST_BYTES_MAX || commands.iter().all(is_urgent);
+
+        let needed = if overtakes { 0 } else { bytes.min(COMMANDS_WAITING_BYTES_MAX) };
         if let Some(permits) = acquire(&self.room_bytes, needed) {
             return Some(permits);
         }
@@ -532,7 +536,10 @@ fn answer_bytes_max(commands: &[Command]) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use domain::{Action, Key};
+    use domain::Key;
+    use domain::orders::PositionSide;
+    use domain::orders::command::{OrderAction, StandIn};
+    use domain::trading::{Holder, PositionKey};
     use futures_util::FutureExt;
 
     use super::*;
@@ -592,6 +599,26 @@ mod tests {
         assert!((&mut waiting).now_or_never().is_none());
         drop(requests.try_recv().expect("it waits"));
         assert!((&mut waiting).now_or_never().is_none());
+        assert_eq!(requests.len(), 2);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn orders_never_wait_for_bytes() {
+        let (queue, requests) = mpsc::channel(SUBMISSIONS_WAITING_MAX);
+        let router = Router::new(queue);
+        router.send(commands(1, COMMANDS_WAITING_BYTES_MAX)).now_or_never();
+
+        let position = PositionKey {
+            account: "main".parse().unwrap(),
+            symbol: "BTCUSDT".parse().unwrap(),
+            position_side: PositionSide::Both,
+            holder: Holder::ByHand,
+        };
+        let stop = Action::Order(Box::new(OrderAction::StandIn(StandIn { position, wall_ms: None })));
+        let batch = vec![Command::harmless(stop); 100];
+        assert!(size(&batch) > SMALL_REQUEST_BYTES_MAX);
+
+        router.send(batch).now_or_never();
         assert_eq!(requests.len(), 2);
     }
 
