@@ -11,6 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use access::{ReadScope, TokenUse};
+use client_memory::Priority;
 use consensus::environment::BoxFuture;
 use consensus::{AdminError, Build, Change, Contact, Member, Replica};
 use domain::{AccountId, Answer, Audit, Cause, NodeId, Serial, Tenure, Token, VenueId};
@@ -457,7 +458,7 @@ impl ClusterService for Cluster {
     ) -> Result<Response<Self::WatchStream>, Status> {
         let (tx, rx) = mpsc::channel(WATCH_BUFFER);
         let cluster = self.clone();
-        tokio::spawn(async move { cluster.send_changes(&tx).await });
+        tokio::spawn(Priority::Ordinary.schedule(async move { cluster.send_changes(&tx).await }));
         Ok(Response::new(ReceiverStream::new(rx)))
     }
 }

@@ -9,6 +9,7 @@
 
 use std::time::Duration;
 
+use client_memory::Priority;
 use consensus::archive::{ArchiveError, HistoryExtent};
 use consensus::{Reading, Watch};
 use domain::Serial;
@@ -69,10 +70,10 @@ impl Orders {
         let progress = Progress::new(request.progress);
         let round_due_at = Instant::now() + ORDER_WATCH_ROUND_INTERVAL;
         let mut watcher = Watcher { orders: self.clone(), selection, after, progress, round_due_at, tx };
-        tokio::spawn(async move {
+        tokio::spawn(Priority::Ordinary.schedule(async move {
             // The task always ends with `Err`, and the stream ends with it.
             let Err(StreamClosed) = watcher.run(reading).await;
-        });
+        }));
         Ok(ReceiverStream::new(rx))
     }
 }
