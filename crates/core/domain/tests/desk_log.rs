@@ -215,6 +215,7 @@ scripts! { Script, "tests/desk_log",
     reference_price
     removed_strategy_keeps_stop
     renamed_futures_strategy_keeps_stop
+    renamed_spot_strategy_gets_fill
     renamed_spot_strategy_keeps_stop
     replace
     reported_prices
@@ -260,6 +261,7 @@ scripts! { Script, "tests/desk_log",
     stand_in_follows_new_owner
     stand_in_follows_recent_fill
     stand_in_follows_refused_stop
+    stand_in_follows_renaming
     stand_in_follows_trailing_stop
     stand_in_gives_way_to_replacement
     stand_in_hides_no_failed_exit

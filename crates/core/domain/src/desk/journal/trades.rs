@@ -7,7 +7,7 @@ use planted::Sabotage;
 use super::contracts::shift_contracts;
 use super::suspense::{book_in_place_of_suspense, books_of};
 use crate::AccountId;
-use crate::desk::DeskMut;
+use crate::desk::{DeskMut, DeskView, protection};
 use crate::limits::SAME_TRADE_MS;
 use crate::orders::{FillKey, Order, PositionSide};
 use crate::trading::balance::Transfer;
@@ -17,7 +17,7 @@ use crate::trading::journal::entry::{BalanceChange, BookedPayment, BookedTrade};
 use crate::trading::journal::lot::Effect;
 use crate::trading::journal::{Kind, Movement, Payment, Trade};
 use crate::trading::venue::Instrument;
-use crate::trading::{Holder, Market, PositionKey, Trading};
+use crate::trading::{Market, PositionKey};
 
 const MINUTE_MS: i64 = 60_000;
 
@@ -38,7 +38,7 @@ pub(crate) fn count_fills(
     let now_ms = desk.clock.wall_ms().unwrap_or_default();
     let is_restored = after.restored_id().is_some();
     let returned = is_restored.then(|| desk.trading.configuration.returned(&after.position_key())).flatten();
-    let receiver = returned.or_else(|| position_of_new_owner(desk.trading, after));
+    let receiver = returned.or_else(|| moved_position(desk.view(), after));
 
     // The opening positions of a futures account have the earlier fills of an order that was open then.
     let balances = desk.trading.balances.get(after.account()).filter(|_| after.market == Market::Linear);
@@ -65,16 +65,18 @@ pub(crate) fn count_fills(
     receiver
 }
 
-/// Returns the futures position into which that of an order has moved, because its symbol has a new owner.
-/// The order acts on the venue's one position, so its fills must follow.
-fn position_of_new_owner(trading: &Trading, order: &Order) -> Option<PositionKey> {
-    let owner = trading.configuration.owner_of(order.account(), order.symbol())?;
-    if order.acting_strategy()? == owner {
+/// Returns the open position of another strategy into which that of an order has moved, as after a renaming.
+/// On futures every order acts on that position, and on Spot a stop that covers it does. A fill that finds no
+/// such position stays under the old name, where it is a problem: no bot knows of it.
+fn moved_position(desk: DeskView<'_>, order: &Order) -> Option<PositionKey> {
+    let strategy = order.acting_strategy()?;
+    if order.market == Market::Spot && !order.may_be_stop_loss() {
         return None;
     }
 
-    let former = order.position_key();
-    trading.held(&former).is_zero().then(|| former.held_by(Holder::Strategy(owner.clone())))
+    let present = protection::current_holder(desk, order.position_key());
+    let has_moved = present.holder.strategy().is_some_and(|holder| holder != strategy);
+    (has_moved && !desk.trading.held(&present).is_zero()).then_some(present)
 }
 
 /// Returns the change as it is. Only a checker gets another result, which the verification must repair.

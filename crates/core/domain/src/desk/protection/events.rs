@@ -161,8 +161,10 @@ pub(crate) fn on(desk: &mut DeskMut<'_>, event: Event<'_>) {
         Event::BotsEnded(leases) => watches::note_ended_bots(desk, leases),
         Event::BotsFailed(leases) => owed_stops::note_failed_bots(desk, leases),
         Event::Reconfigured(before) => {
+            let moved = owed_stops::moved_before_their_stop(desk.view());
             watches::follow_all_watches(desk);
             watches::note_departed_strategies(desk, before);
+            owed_stops::note_moved_positions(desk, &moved);
             owed_stops::review_all(desk);
         }
         Event::Enabled => fills::write_off_earlier_fees(desk),

@@ -39,6 +39,8 @@ pub(crate) use exits::{can_be_made_reducing, check_with_waivers, waivers};
 pub(crate) use incidents::limit_against_exit;
 pub(crate) use lost_stops::{lost_stop, lost_stops};
 pub(crate) use owed_stops::{awaits_bot, owed_quantity, owed_stop, owing_positions};
-pub(crate) use position_stops::{Counted, is_leaving, is_standing_stop, position_losing_stop};
+pub(crate) use position_stops::{
+    Counted, current_holder, is_leaving, is_standing_stop, position_losing_stop,
+};
 pub(crate) use stop_cancels::{reasons_against_size, reasons_to_keep_stop};
 pub(crate) use watches::covers_of_moved_stops;

@@ -147,6 +147,20 @@ pub(super) fn note_failed_bots(desk: &mut DeskMut<'_>, leases: &BTreeSet<Key>) {
     }
 }
 
+/// Returns the positions that a change of the desk has moved while their next stop was due.
+pub(super) fn moved_before_their_stop(desk: DeskView<'_>) -> Vec<PositionKey> {
+    let moved =
+        |key: PositionKey| Some(position_stops::current_holder(desk, key.clone())).filter(|it| *it != key);
+    positions_expecting_stop(desk).into_iter().filter_map(moved).collect()
+}
+
+/// Follows such positions. Their former bot cannot place that stop, and the new one does not know of it.
+pub(super) fn note_moved_positions(desk: &mut DeskMut<'_>, positions: &[PositionKey]) {
+    for key in positions {
+        owe(desk, key, None);
+    }
+}
+
 /// Returns the positions whose next stop is due. A bot that has let [`UNCOVERED_MS_MAX`] pass wanted none.
 fn positions_expecting_stop(desk: DeskView<'_>) -> Vec<PositionKey> {
     let is_recent = |due_at: LogTime| desk.clock.now < due_at.plus_ms(UNCOVERED_MS_MAX);

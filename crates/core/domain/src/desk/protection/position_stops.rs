@@ -255,7 +255,7 @@ pub fn is_protective_stop(desk: DeskView<'_>, order: &Order) -> bool {
 /// Returns the position that the stops of a holder protect. That is its own, unless the position has
 /// moved to another strategy and left its orders behind: on futures to the new owner of its symbol, and
 /// on Spot by an adjustment after a renaming.
-pub(super) fn current_holder(desk: DeskView<'_>, key: PositionKey) -> PositionKey {
+pub(crate) fn current_holder(desk: DeskView<'_>, key: PositionKey) -> PositionKey {
     let configuration = &desk.trading.configuration;
     if configuration.market_of(&key.account) == Market::Linear {
         let has_moved = desk.trading.held(&key).is_zero();
