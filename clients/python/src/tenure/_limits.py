@@ -96,3 +96,25 @@ AMOUNT_DIGITS_MAX = 40
 
 # Longest sleep before the clock is read again. Timers stand still while the machine is suspended.
 CLOCK_CHECK_INTERVAL = 0.1
+
+# A wrapped ccxt exchange reads an order at most this often after its cancel, or if it cannot rest. An exchange answers before its engine acts.
+READS_BACK_MAX = 3
+READ_BACK_PAUSE_MS = 200
+
+# Fills in one report. With its other facts that stays within the 32 of a request.
+REPORTED_FILLS_MAX = 25
+
+# Trades on the shortest full page that an exchange returns.
+TRADES_PAGE_MIN = 50
+
+# Decimals of an amount in the cluster.
+DECIMALS_MAX = 18
+
+# Characters of an exchange's message that a report repeats.
+REPORTED_REASON_CHARS_MAX = 200
+
+# The lists of an exchange are read from this long before an order, because its clock can be behind the cluster's.
+CLOCK_DIFFERENCE_MS_MAX = 60_000
+
+# An order whose authorisation had an unknown outcome is looked for during this time. A request expires after 30 s, and a hold adds 5 s.
+LATE_AUTHORIZATION_MAX = 40.0

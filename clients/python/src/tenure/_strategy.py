@@ -27,13 +27,13 @@ from tenure._values import (
     Side,
     amount_text,
 )
-from tenure.v1 import account_pb2, order_pb2
+from tenure.v1 import account_pb2, config_pb2, order_pb2
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
 
 # The reasons for which the cluster holds an order.
-_TEMPORARY = {"KILLED", "MODE", "BREAKER_OPEN", "UNRECONCILED", "NODES_DIFFER"}
+TEMPORARY_REASONS = {"KILLED", "MODE", "BREAKER_OPEN", "UNRECONCILED", "NODES_DIFFER"}
 
 
 class BaseStrategy(Generic[OrderT]):
@@ -270,6 +270,23 @@ class BaseStrategy(Generic[OrderT]):
         messages = yield from list_orders(self._session, request, None)
         return [self._order(message) for message in messages]
 
+    def _unsettled_orders(self) -> Plan[list[OrderT]]:
+        """Returns the open orders, and the closed ones that are unresolved, the oldest first."""
+        request = order_pb2.ListOrdersRequest(account=self.account, strategy=self.name, unresolved=True)
+        unresolved = yield from list_orders(self._session, request, None)
+        open_orders = yield from self._open_orders()
+
+        by_id = {order.order_id: order for order in [*map(self._order, unresolved), *open_orders]}
+        return [by_id[order_id] for order_id in sorted(by_id)]
+
+    def _symbols(self) -> Plan[list[config_pb2.Instrument]]:
+        """Returns the symbols of the account's venue."""
+        shown: config_pb2.ShowResponse = yield from self._session.call("ConfigService.Show", config_pb2.ShowRequest())
+        venues = {account.venue for account in shown.configuration.accounts if account.id == self.account}
+        if not venues:
+            raise Refused(f"the desk has no account {self.account}", "UNKNOWN_NAME")
+        return [it for venue in shown.configuration.venues if venue.id in venues for it in venue.symbols]
+
     def _position(self, symbol: str, position_side: PositionSide = "BOTH") -> Plan[Position]:
         """Returns the strategy's position. It is zero in a symbol that the strategy has never traded.
 
@@ -344,7 +361,7 @@ class BaseStrategy(Generic[OrderT]):
 
     def _repeat_while_held(self, method: str, request: Any, order: order_pb2.NewOrder) -> Plan[Any]:
         """Sends an order until it is authorised. The cluster checks a held order again only when it is sent again."""
-        waits_for = _TEMPORARY if order.hold_ms else {"UNRECONCILED"}
+        waits_for = TEMPORARY_REASONS if order.hold_ms else {"UNRECONCILED"}
         held_until = _clock.now() + order.hold_ms / 1000
         pause = HOLD_PAUSE_MIN
         failure: Error | None = None
@@ -374,6 +391,11 @@ class BaseStrategy(Generic[OrderT]):
             pause = min(pause * 1.25, HOLD_PAUSE_MAX)
             # Under the old id, the cluster would repeat its old answer.
             request.request_id = b""
+
+    def _check_lease(self) -> None:
+        """Raises `LeaseLost` if this process holds the lease, and has lost it. `tenure lease exec` ends its bot instead."""
+        if self._lease:
+            self._lease.check()
 
     def _call_under_lease(self, method: str, request: Any) -> Plan[Any]:
         return self._lease._call_under_lease(method, request) if self._lease else self._session.call(method, request)

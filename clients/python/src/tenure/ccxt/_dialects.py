@@ -1,0 +1,65 @@
+"""The differences between exchanges that ccxt does not hide."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+
+
+@dataclass(frozen=True)
+class Dialect:
+    """The defaults are safe for an exchange of which nothing is known."""
+
+    # Whether ccxt is known to put the client order id into the request. Only then does a call without such a request prove that nothing was sent.
+    sends_client_id: bool = False
+
+    # Whether the cluster knows the exchange's futures. Elsewhere it would refuse a reducing exit beside a stop, as it does on Spot.
+    has_adapter: bool = False
+
+    # Whether `fetch_my_trades` takes the parameter `paginate`.
+    paginates: bool = False
+
+    # Whether the exchange refuses a request whose signed timestamp is older than `recvWindow`.
+    has_receive_window: bool = False
+
+    # The header in which the exchange takes the deadline of a request.
+    deadline_header: str | None = None
+
+    # The types of market on which a stop keeps its id when it triggers. Elsewhere its fills belong to an order that the bot never sees.
+    markets_with_stops: frozenset[str] = frozenset()
+
+    # Whether a market buy on Spot can only name its cost. None leaves that to the `features` of ccxt.
+    buys_by_cost: bool | None = None
+
+    # The parameters that `fetch_order` needs, and those that the cancel of a stop on Spot needs.
+    fetch_params: Mapping[str, object] = field(default_factory=dict)
+    spot_stop_params: Mapping[str, object] = field(default_factory=dict)
+
+
+_BINANCE = Dialect(
+    sends_client_id=True,
+    has_adapter=True,
+    paginates=True,
+    has_receive_window=True,
+    markets_with_stops=frozenset({"spot"}),
+    buys_by_cost=False,
+)
+
+_DIALECTS = {
+    "binance": _BINANCE,
+    "binanceusdm": _BINANCE,
+    "bitget": Dialect(sends_client_id=True, paginates=True, buys_by_cost=True),
+    "bybit": Dialect(
+        sends_client_id=True,
+        paginates=True,
+        has_receive_window=True,
+        markets_with_stops=frozenset({"spot", "swap"}),
+        buys_by_cost=False,
+        fetch_params={"acknowledged": True},
+        spot_stop_params={"orderFilter": "tpslOrder"},
+    ),
+    "kraken": Dialect(sends_client_id=True, markets_with_stops=frozenset({"spot"}), buys_by_cost=False),
+    "okx": Dialect(sends_client_id=True, paginates=True, deadline_header="expTime", buys_by_cost=False),
+}
+
+
+def dialect_of(exchange_id: str) -> Dialect:
+    return _DIALECTS.get(exchange_id, Dialect())
