@@ -62,6 +62,10 @@ class Grid(Strategy):
         node.get_event_loop().create_task(self.keep_quoting())
 
     def on_mark_price(self, update: MarkPriceUpdate) -> None:
+        # A test that gives commands fills the orders by hand. That moves the mark price, but not the book.
+        if not IS_UNATTENDED:
+            return
+
         mark = update.value.as_double()
         self.marks.append(mark)
 
