@@ -1,6 +1,7 @@
 """Both APIs against `tenure dev`. Any process can stall for seconds, so leases are long, and calls are repeated."""
 
 import asyncio
+import contextlib
 import functools
 import os
 import re
@@ -237,8 +238,9 @@ def test_exit_leaves_no_grant(dev, desk, ending):
 
         {ending}
     """
-    with python(dev, program, stderr=subprocess.PIPE) as bot:
-        _, log = bot.communicate()
+    with python(dev, program, stderr=subprocess.PIPE) as bot, contextlib.ExitStack() as cleanup:
+        cleanup.callback(bot.kill)
+        _, log = bot.communicate(timeout=TIMEOUT)
 
     # A stall of the cluster can prevent the release, but not the warning.
     assert bot.returncode == 0, log

@@ -476,10 +476,12 @@ def _release_at_exit() -> None:
             continue
 
         try:
+            # Some versions of Python start no thread at exit. A call of grpcio that lacks its thread would keep the process from ever ending.
+            threading.Thread(daemon=True).start()
+
             # The exit code is not known here, and a bot that keeps crashing must not keep its orders alive.
             run(lease._release(failed=True))
         except RuntimeError as error:
-            # Some versions of Python start no thread at exit, and grpcio needs one.
             lease._warn_unreleased(error)
 
 
