@@ -19,9 +19,6 @@ QUIET_S = int(float(os.environ.get("TENURE_MINUTES", "30")) * 60)
 # The time within which a stop must reach the exchange, and that after an outage.
 PROMPT_S, AFTER_OUTAGE_S = 5, 15
 
-# The time in which the cluster proves that an order with an unknown outcome was never placed.
-PROOF_S = 24
-
 # The length of the fall. Freqtrade alone needs up to 30 s for eight stopped trades, so in a shorter one a liquidation would be luck.
 FALL_S = 40
 
@@ -65,11 +62,9 @@ class BesideTwin:
         self.compare([f"{OBSTACLE}\n{maintenance}", DIP], 60, AFTER_OUTAGE_S)
 
     def test_failing_orders(self) -> None:
-        """On Spot such an order may have been executed. The twin sends the next one all the same, and the cluster awaits the proof."""
-        proof_s = PROOF_S if self.kind == "binance-spot" else 0
         faults = [{"on": "request", "match": {"method": "POST", "path": path}, "count": None, "do": UNAVAILABLE} for path in self.order_paths]
         failing = f"exchange.path = '/faults'\nexchange.body = '{json.dumps({'faults': faults})}'"
-        self.compare([f"{OBSTACLE}\n{failing}", DIP], 60, AFTER_OUTAGE_S + proof_s)
+        self.compare([f"{OBSTACLE}\n{failing}", DIP], 60, AFTER_OUTAGE_S)
 
     def test_killed_leader(self) -> None:
         self.compare(['at = "15s"\nfor = "20s"\nkill = "leader"', DIP], 30, PROMPT_S)
