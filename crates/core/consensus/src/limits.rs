@@ -251,6 +251,10 @@ pub const TICK_IDLE: Duration = Duration::from_millis(980);
 /// key with an expiry.
 pub const TICK_LEASES: Duration = Duration::from_millis(200);
 
+/// How long a leader that stops waits for the commit of its last tick. Without a quorum it would wait in
+/// vain, and delay its stop.
+pub const LAST_TICK_WAIT: Duration = Duration::from_millis(200);
+
 // A tick that comes on time must not count as an outage.
 const _: () = assert!(TICK_IDLE.as_millis() < domain::limits::PAUSE_MS_MAX as u128);
 

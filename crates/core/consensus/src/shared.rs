@@ -108,7 +108,7 @@ pub(crate) struct Shared {
     pub(crate) state: RwLock<State>,
     pub(crate) membership: RwLock<StoredMembership>,
     pub(crate) applied: watch::Sender<Applied>,
-    /// Changes only under the lock of `state`.
+    /// Is replaced only under the lock of `state`, so that its quiet time belongs to the state's log time.
     pub(crate) last_batch: Mutex<LastBatch>,
     /// Counts the watches: each [`Watch`](crate::Watch) holds a clone.
     pub(crate) watches: Arc<()>,

@@ -33,7 +33,7 @@ use tokio::time::{sleep, timeout};
 use crate::admin::Admin;
 use crate::health::memory::InFlight;
 use crate::journal::EventBatch;
-use crate::limits::{BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, OUTCOME_WAIT, TICK_LEASES};
+use crate::limits::{BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, LAST_TICK_WAIT, OUTCOME_WAIT};
 use crate::metrics::Metrics;
 use crate::read::reads::{Reading, Reads};
 use crate::shared::Shared;
@@ -383,7 +383,7 @@ impl Replica {
         // If all nodes stop, the outage counts from the last entry, which in an idle log can be a second old.
         let leads = self.shared.leadership.borrow().clock_runs;
         if leads {
-            let _ = timeout(TICK_LEASES, self.sequencer.submit(vec![Command::harmless(Action::Tick)])).await;
+            let _ = timeout(LAST_TICK_WAIT, self.sequencer.submit(vec![Command::harmless(Action::Tick)])).await;
         }
 
         if self.leads_other_voters() {
