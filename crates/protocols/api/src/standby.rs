@@ -109,7 +109,7 @@ pub fn notes(state: &State, standbys: &Standbys) -> Vec<v1::TradingNote> {
     notes
 }
 
-fn is_active(state: &State, strategy: &Strategy) -> bool {
+pub(crate) fn is_active(state: &State, strategy: &Strategy) -> bool {
     matches!(state.lease(&strategy.lease.key(), state.now()), Ok(Some(_)))
 }
 
@@ -125,7 +125,7 @@ fn note(state: &State, standbys: &Standbys, strategy: &Strategy) -> Option<v1::T
     let cause = unfit.map(|standby| format!("; {}", unfitness(&standby))).unwrap_or_default();
 
     // A standby gets a free lease at once, and its bot then acts on the open trades.
-    let start = "start a standby with tenure lease exec, or lower standbys_min in the desk file";
+    let start = "start the bot on another machine, as on the first, or lower standbys_min in the desk file";
     let takes_over = !is_active(state, strategy) && bots::needs_bot(state.desk(), strategy);
     Some(v1::TradingNote {
         is_warning: true,

@@ -211,6 +211,9 @@ fn avert_liquidation(state: &State, account: &AccountId) -> String {
     if state.trading().configuration.is_direct(account) {
         return "add margin or reduce the position, through its bot or at the exchange".into();
     }
+    if let Some(advice) = outside::wait_for_exchange(state, |key| key.account == *account) {
+        return advice;
+    }
 
     let next = format!(
         "add margin, reduce the position, or close all: tenure kill-switch engage --scope account:{account} --flatten"

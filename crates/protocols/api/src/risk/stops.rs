@@ -10,6 +10,7 @@ use domain::{State, level};
 
 use super::{cancels, lease_name, named, outside};
 use crate::account::position::{options, side_option};
+use crate::standby;
 
 /// The text of a problem, and the operator's next step.
 type Description = (String, String);
@@ -26,7 +27,7 @@ pub(super) fn lost(state: &State, position: &PositionKey, cause: LostStop) -> De
             named(position),
             PositionStops::of(state.desk(), position).cover().uncovered
         );
-        (what, or_close(state, position, "place a new stop"))
+        (what, place_or_close(state, position))
     };
 
     let (what, next) = match cause {
@@ -65,10 +66,22 @@ pub(super) fn lost(state: &State, position: &PositionKey, cause: LostStop) -> De
     )
 }
 
+/// Returns the advice for a position without a stop. Most bots replace a stop within seconds, so an operator
+/// must not close the position of a running bot at the first sight of the problem.
+fn place_or_close(state: &State, position: &PositionKey) -> String {
+    let advice = or_close(state, position, "place a new stop");
+
+    let strategy = position.holder.strategy().and_then(|id| state.trading().configuration.strategy(id));
+    if strategy.is_some_and(|strategy| standby::is_active(state, strategy)) {
+        return format!("its bot runs, and may replace the stop in its next round; if it does not, {advice}");
+    }
+    advice
+}
+
 pub(super) fn failed(state: &State, position: &PositionKey, order: OrderId) -> Description {
     (
         format!("stop {order} of {} has triggered, and the exchange has refused its order", named(position)),
-        format!("tenure order get {order}; {}", or_close(state, position, "place a new stop")),
+        format!("tenure order get {order}; {}", place_or_close(state, position)),
     )
 }
 

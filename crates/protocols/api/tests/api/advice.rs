@@ -14,6 +14,7 @@ use domain::orders::command::{OrderAction, OrderAnswer};
 use domain::orders::report::{Conditions, OrderName, ReportSource, Terms, VenueStatus};
 use domain::orders::{ClientOrderId, Fact, OrderId, OrderType, PositionSide, Report, Side, Tag};
 use domain::trading::Draft;
+use domain::trading::breaker::{BreakerTransition, Phase};
 use domain::trading::command::{Adjustment, TradingAction};
 use domain::{Action, Answer, Decimal, Epoch, EpochShare, Key, Serial};
 use testing::desk::{audit, draft, name};
@@ -288,6 +289,47 @@ async fn no_advice_closes_beside_outside_order() {
     for (is_futures, code) in [(false, "stop_lost"), (false, "bot_missing"), (true, "bot_missing")] {
         assert!(warned.contains(&(is_futures, code.to_owned())), "no case has {code}: {warned:?}");
     }
+}
+
+#[tokio::test]
+async fn no_advice_closes_during_outage() {
+    for case in
+        Case::all().into_iter().filter(|case| case.adjusted_by.is_none() && case.next_name == Some("mm"))
+    {
+        let fixture = Fixture::new().await;
+        let stop = case.build(&fixture).await;
+        cancel_at_exchange(&fixture, stop).await;
+        assert!(advice(&fixture).await.iter().any(|(_, next)| closes_position(next)), "{case:?}");
+
+        let outage = TradingAction::TurnBreaker {
+            venue: name("sim"),
+            expected: Serial::default(),
+            turn: BreakerTransition { phase: Phase::Open, pause_ms: 30_000, openings: 1 },
+            audit: audit(),
+        };
+        fixture.replica.propose(vec![Action::Trading(Box::new(outage))]).await;
+
+        let given = advice(&fixture).await;
+        assert!(given.iter().all(|(_, next)| !closes_position(next)), "{case:?}: {given:?}");
+        assert!(given.iter().any(|(_, next)| next.starts_with("wait until sim")), "{case:?}: {given:?}");
+    }
+}
+
+#[tokio::test]
+async fn running_bot_may_replace_its_stop_first() {
+    let case = Case { is_futures: false, protect_positions: true, adjusted_by: None, next_name: Some("mm") };
+    let mut fixture = Fixture::new().await;
+    let stop = case.build(&fixture).await;
+    cancel_at_exchange(&fixture, stop).await;
+    let next_of =
+        |given: Vec<(String, String)>| given.into_iter().find(|(code, _)| code == "stop_lost").unwrap().1;
+
+    let without_bot = next_of(advice(&fixture).await);
+    assert!(without_bot.starts_with("place a new stop"), "{without_bot}");
+
+    fixture.take_the_lease().await;
+    let with_bot = next_of(advice(&fixture).await);
+    assert!(with_bot.starts_with("its bot runs"), "{with_bot}");
 }
 
 /// A flatten of the new name would not cancel the stop of the old one.
