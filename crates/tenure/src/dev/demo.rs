@@ -1,9 +1,9 @@
 //! `tenure dev --demo`: two bots that compete for the lease `demo`, and trade on the account `main` while
 //! they hold it.
 //!
-//! The holder keeps a position, quotes on both sides and sometimes takes the market. After its turn it stops
-//! renewing, as if it had crashed, and the other bot takes over. A bot that is refused tries again in its
-//! next round, so the bots outlast failovers and kill switches.
+//! The holder keeps a position under a stop, quotes on both sides and sometimes takes the market. After its
+//! turn it stops renewing, as if it had crashed, and the other bot takes over. A bot that is refused tries
+//! again in its next round, so the bots outlast failovers and kill switches.
 
 use std::convert::Infallible;
 use std::time::{Duration, Instant};
@@ -40,11 +40,17 @@ const DAILY_LOSS_MAX: &str = "5000";
 const TTL: Duration = Duration::from_secs(5);
 const TURN: Duration = Duration::from_secs(60);
 
-/// Pause between two rounds. A round has up to three orders: 130,000 a day, and the exchange allows 200,000.
+/// Pause between two rounds. A round has about three orders: 130,000 a day, and the exchange allows 200,000.
 const PAUSE: Duration = Duration::from_secs(2);
 
 /// The distance of a quote from the market price, as a share of it.
 const HALF_SPREAD: f64 = 0.0005;
+
+/// The distance of a stop below the market price, as a share of it.
+const STOP_DISTANCE: f64 = 0.03;
+
+/// The part of the inventory that its stops cover. The quotes trade the rest back and forth.
+const COVERED_SHARE: f64 = 0.9;
 
 /// Adds the strategy of the bots to the desk, unless it is there.
 pub async fn add_strategy(client: &Client) -> Result<()> {
@@ -62,6 +68,7 @@ pub async fn add_strategy(client: &Client) -> Result<()> {
         id: NAME.into(),
         accounts: vec![ACCOUNT.into()],
         lease: NAME.into(),
+        protect_positions: true,
         limits: Some(v1::Limits {
             open_orders_max: Some(10),
             daily_loss_max: Some(DAILY_LOSS_MAX.into()),
@@ -117,11 +124,24 @@ struct Bot<'a> {
     lease: LeaseGuard,
 }
 
+/// The type of an order, with its price.
+#[derive(Clone, Copy)]
+enum Terms {
+    Market,
+    Limit(f64),
+    Stop(f64),
+}
+
 impl Bot<'_> {
-    /// Replaces the quotes of a symbol. In some rounds it also sends a market order towards the inventory.
+    /// Replaces the quotes of a symbol, and places a missing stop. In some rounds it also sends a market
+    /// order towards the inventory.
     async fn round(&self, market: &Market) -> Result<(), Error> {
         let &Market { symbol, quantity, inventory, .. } = market;
-        self.cancel_quotes(symbol).await?;
+        let (stops, quotes): (Vec<_>, Vec<_>) =
+            self.open_orders(symbol).await?.into_iter().partition(|order| order.stop_price.is_some());
+        for quote in quotes.iter().filter(|quote| quote.status() != OrderStatus::Submitting) {
+            self.cancel(quote.order_id).await?;
+        }
 
         let request =
             v1::PositionsRequest { account: ACCOUNT.into(), strategy: NAME.into(), symbol: symbol.into() };
@@ -130,48 +150,56 @@ impl Bot<'_> {
         let price = position.price.and_then(|price| price.parse::<f64>().ok());
         let held = position.quantity.parse::<f64>().unwrap_or_default();
 
-        // A position far below the inventory is built up in thirds. An order without a price is a market
-        // order.
-        if held < inventory / 2.0 {
-            self.submit(symbol, &format!("{:.3}", inventory / 3.0), Side::Buy, None).await?;
+        // A position far below the inventory is built up in thirds.
+        let covered = inventory * COVERED_SHARE;
+        if held < covered && stops.is_empty() {
+            self.submit(symbol, &format!("{:.3}", inventory / 3.0), Side::Buy, Terms::Market).await?;
         } else if rand::random_bool(0.4) {
             let side = if held > inventory { Side::Sell } else { Side::Buy };
-            self.submit(symbol, quantity, side, None).await?;
+            self.submit(symbol, quantity, side, Terms::Market).await?;
         }
 
         let Some(price) = price else { return Ok(()) };
+        if held >= covered && stops.is_empty() {
+            let stop = Terms::Stop(price * (1.0 - STOP_DISTANCE));
+            self.submit(symbol, &format!("{covered:.3}"), Side::Sell, stop).await?;
+        }
+
         let (bid, ask) = tokio::join!(
-            self.submit(symbol, quantity, Side::Buy, Some(price * (1.0 - HALF_SPREAD))),
-            self.submit(symbol, quantity, Side::Sell, Some(price * (1.0 + HALF_SPREAD))),
+            self.submit(symbol, quantity, Side::Buy, Terms::Limit(price * (1.0 - HALF_SPREAD))),
+            self.submit(symbol, quantity, Side::Sell, Terms::Limit(price * (1.0 + HALF_SPREAD))),
         );
         bid.and(ask)
     }
 
-    /// Cancels the open orders of the strategy, also those of the other bot.
-    async fn cancel_quotes(&self, symbol: &str) -> Result<(), Error> {
-        let statuses = vec![OrderStatus::Open.into(), OrderStatus::PartiallyFilled.into()];
+    /// Returns the open orders of the strategy, also those of the other bot.
+    async fn open_orders(&self, symbol: &str) -> Result<Vec<v1::Order>, Error> {
+        let statuses = [OrderStatus::Submitting, OrderStatus::Open, OrderStatus::PartiallyFilled];
         let request = v1::ListOrdersRequest {
             strategy: NAME.into(),
             symbol: symbol.into(),
-            statuses,
+            statuses: statuses.map(Into::into).into(),
             ..Default::default()
         };
-        for order in self.client.list_orders(request).await?.orders {
-            let which = Some(v1::cancel_request::Which::OrderId(order.order_id));
-            let lease = NAME.into();
-            let token = self.lease.token();
-            self.client.cancel(v1::CancelRequest { which, lease, token, request_id: request_id() }).await?;
-        }
-        Ok(())
+        Ok(self.client.list_orders(request).await?.orders)
     }
 
-    async fn submit(
-        &self,
-        symbol: &str,
-        quantity: &str,
-        side: Side,
-        price: Option<f64>,
-    ) -> Result<(), Error> {
+    async fn cancel(&self, order_id: u64) -> Result<(), Error> {
+        let request = v1::CancelRequest {
+            which: Some(v1::cancel_request::Which::OrderId(order_id)),
+            lease: NAME.into(),
+            token: self.lease.token(),
+            request_id: request_id(),
+        };
+        self.client.cancel(request).await.map(drop)
+    }
+
+    async fn submit(&self, symbol: &str, quantity: &str, side: Side, terms: Terms) -> Result<(), Error> {
+        let (order_type, price, stop_price) = match terms {
+            Terms::Market => (OrderType::Market, None, None),
+            Terms::Limit(price) => (OrderType::Limit, Some(price), None),
+            Terms::Stop(price) => (OrderType::StopLoss, None, Some(price)),
+        };
         let order = v1::NewOrder {
             key: order_key(),
             account: ACCOUNT.into(),
@@ -180,9 +208,10 @@ impl Bot<'_> {
             trader: self.holder.into(),
             symbol: symbol.into(),
             side: side.into(),
-            r#type: if price.is_some() { OrderType::Limit } else { OrderType::Market }.into(),
+            r#type: order_type.into(),
             quantity: quantity.into(),
             price: price.map(|price| format!("{price:.2}")),
+            stop_price: stop_price.map(|price| format!("{price:.2}")),
             lease: NAME.into(),
             token: self.lease.token(),
             ..Default::default()
