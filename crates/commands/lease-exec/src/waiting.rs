@@ -80,7 +80,7 @@ impl Waiter<'_> {
 
             // A standby can wait for days, so an obstacle is logged only when it changes.
             if last_logged != failure.message {
-                tracing::info!(target: LOG_TARGET, lease = self.exec.name, why = failure.message, "waiting for the lease");
+                obstacle.log(&self.exec.name, &failure.message);
                 last_logged = failure.message;
             }
 
@@ -158,6 +158,15 @@ impl Waiter<'_> {
 }
 
 impl Obstacle {
+    /// Logs the wait. An unfit machine gets a warning, because it may wait until an operator acts.
+    fn log(&self, lease: &str, why: &str) {
+        if matches!(self, Self::Unfit(_)) {
+            tracing::warn!(target: LOG_TARGET, lease, why, "waiting for the lease");
+        } else {
+            tracing::info!(target: LOG_TARGET, lease, why, "waiting for the lease");
+        }
+    }
+
     fn failure(&self, exec: &Exec) -> Failure {
         match self {
             Self::Held(held) => not_acquired(exec, "HELD", &format!("it is held by {}", held.holder())),
