@@ -42,6 +42,8 @@ record! {
         pub covered_quantity: Option<String>,
         /// The nearest of their stop prices.
         pub stop_price: Option<String>,
+        /// The average price of the open quantity. Null for a whole account, and for a flat position.
+        pub entry_price: Option<String>,
     }
 }
 

@@ -71,6 +71,8 @@ record! {
         outdated: bool,
         /// Fees by asset since the first trade.
         fees: BTreeMap<String, String> = sorted(fees),
+        /// The part of `exposure` that no confirmed stop-loss order would close.
+        exposure_without_stop: Option<String>,
     }
 }
 

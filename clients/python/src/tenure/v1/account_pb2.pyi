@@ -131,6 +131,7 @@ class Position(google.protobuf.message.Message):
     MARGIN_FIELD_NUMBER: builtins.int
     COVERED_QUANTITY_FIELD_NUMBER: builtins.int
     STOP_PRICE_FIELD_NUMBER: builtins.int
+    ENTRY_PRICE_FIELD_NUMBER: builtins.int
     account: builtins.str
     strategy: builtins.str
     """Unset: the whole account."""
@@ -157,6 +158,10 @@ class Position(google.protobuf.message.Message):
     """The part of the position that confirmed stop-loss orders would close, without a sign. This and the rest since 0.5.0."""
     stop_price: builtins.str
     """The nearest of their stop prices. Unset without cover, and if all of them trail at the exchange."""
+    entry_price: builtins.str
+    """The average price at which the open quantity of a strategy was bought or sold, as in its statement. Unset for a whole account, for a
+    flat position, and without a journal. Since 0.6.0.
+    """
     @property
     def fees(self) -> google.protobuf.internal.containers.ScalarMap[builtins.str, builtins.str]:
         """Fees by asset."""
@@ -190,13 +195,16 @@ class Position(google.protobuf.message.Message):
         margin: global___PositionMargin | None = ...,
         covered_quantity: builtins.str | None = ...,
         stop_price: builtins.str | None = ...,
+        entry_price: builtins.str | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_cost", b"_cost", "_covered_quantity", b"_covered_quantity", "_funding", b"_funding", "_price", b"_price", "_profit", b"_profit", "_stop_price", b"_stop_price", "_strategy", b"_strategy", "cost", b"cost", "covered_quantity", b"covered_quantity", "funding", b"funding", "margin", b"margin", "price", b"price", "profit", b"profit", "stop_price", b"stop_price", "strategy", b"strategy"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_cost", b"_cost", "_covered_quantity", b"_covered_quantity", "_funding", b"_funding", "_price", b"_price", "_profit", b"_profit", "_stop_price", b"_stop_price", "_strategy", b"_strategy", "account", b"account", "by_hand", b"by_hand", "cost", b"cost", "covered_quantity", b"covered_quantity", "fees", b"fees", "funding", b"funding", "limits", b"limits", "margin", b"margin", "open_buy", b"open_buy", "open_sell", b"open_sell", "position_side", b"position_side", "price", b"price", "profit", b"profit", "quantity", b"quantity", "restored", b"restored", "stop_price", b"stop_price", "strategy", b"strategy", "symbol", b"symbol"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_cost", b"_cost", "_covered_quantity", b"_covered_quantity", "_entry_price", b"_entry_price", "_funding", b"_funding", "_price", b"_price", "_profit", b"_profit", "_stop_price", b"_stop_price", "_strategy", b"_strategy", "cost", b"cost", "covered_quantity", b"covered_quantity", "entry_price", b"entry_price", "funding", b"funding", "margin", b"margin", "price", b"price", "profit", b"profit", "stop_price", b"stop_price", "strategy", b"strategy"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_cost", b"_cost", "_covered_quantity", b"_covered_quantity", "_entry_price", b"_entry_price", "_funding", b"_funding", "_price", b"_price", "_profit", b"_profit", "_stop_price", b"_stop_price", "_strategy", b"_strategy", "account", b"account", "by_hand", b"by_hand", "cost", b"cost", "covered_quantity", b"covered_quantity", "entry_price", b"entry_price", "fees", b"fees", "funding", b"funding", "limits", b"limits", "margin", b"margin", "open_buy", b"open_buy", "open_sell", b"open_sell", "position_side", b"position_side", "price", b"price", "profit", b"profit", "quantity", b"quantity", "restored", b"restored", "stop_price", b"stop_price", "strategy", b"strategy", "symbol", b"symbol"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_cost", b"_cost"]) -> typing.Literal["cost"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_covered_quantity", b"_covered_quantity"]) -> typing.Literal["covered_quantity"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_entry_price", b"_entry_price"]) -> typing.Literal["entry_price"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_funding", b"_funding"]) -> typing.Literal["funding"] | None: ...
     @typing.overload

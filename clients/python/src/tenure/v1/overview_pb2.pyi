@@ -167,6 +167,7 @@ class Figures(google.protobuf.message.Message):
     UNPRICED_FIELD_NUMBER: builtins.int
     OUTDATED_FIELD_NUMBER: builtins.int
     FEES_FIELD_NUMBER: builtins.int
+    EXPOSURE_WITHOUT_STOP_FIELD_NUMBER: builtins.int
     asset: builtins.str
     profit_today: builtins.str
     """Realised and unrealised profit after fees since the trading day began, as daily_loss_max counts it. This and the next two are
@@ -181,6 +182,8 @@ class Figures(google.protobuf.message.Message):
     unpriced: builtins.int
     outdated: builtins.bool
     """An open position has no market price of the last 10 minutes."""
+    exposure_without_stop: builtins.str
+    """The part of `exposure` that no confirmed stop-loss order would close, without remainders below the minimum order. Since 0.6.0."""
     @property
     def fees(self) -> google.protobuf.internal.containers.ScalarMap[builtins.str, builtins.str]:
         """Fees by asset since the first trade."""
@@ -196,11 +199,14 @@ class Figures(google.protobuf.message.Message):
         unpriced: builtins.int = ...,
         outdated: builtins.bool = ...,
         fees: collections.abc.Mapping[builtins.str, builtins.str] | None = ...,
+        exposure_without_stop: builtins.str | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_exposure", b"_exposure", "_profit_today", b"_profit_today", "_profit_total", b"_profit_total", "exposure", b"exposure", "profit_today", b"profit_today", "profit_total", b"profit_total"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_exposure", b"_exposure", "_profit_today", b"_profit_today", "_profit_total", b"_profit_total", "asset", b"asset", "exposure", b"exposure", "fees", b"fees", "outdated", b"outdated", "positions", b"positions", "profit_today", b"profit_today", "profit_total", b"profit_total", "unpriced", b"unpriced"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_exposure", b"_exposure", "_exposure_without_stop", b"_exposure_without_stop", "_profit_today", b"_profit_today", "_profit_total", b"_profit_total", "exposure", b"exposure", "exposure_without_stop", b"exposure_without_stop", "profit_today", b"profit_today", "profit_total", b"profit_total"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_exposure", b"_exposure", "_exposure_without_stop", b"_exposure_without_stop", "_profit_today", b"_profit_today", "_profit_total", b"_profit_total", "asset", b"asset", "exposure", b"exposure", "exposure_without_stop", b"exposure_without_stop", "fees", b"fees", "outdated", b"outdated", "positions", b"positions", "profit_today", b"profit_today", "profit_total", b"profit_total", "unpriced", b"unpriced"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_exposure", b"_exposure"]) -> typing.Literal["exposure"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_exposure_without_stop", b"_exposure_without_stop"]) -> typing.Literal["exposure_without_stop"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_profit_today", b"_profit_today"]) -> typing.Literal["profit_today"] | None: ...
     @typing.overload

@@ -9,6 +9,7 @@ use std::ops::Bound;
 
 use access::ReadScope;
 use consensus::Replica;
+use domain::desk::protection::PositionStops;
 use domain::limits::MARKET_PRICE_AGE_MS_MAX;
 use domain::trading::counters::NotionalKey;
 use domain::trading::venue::Instrument;
@@ -25,6 +26,7 @@ pub(super) struct Figures {
     pub(super) profit_today: Total,
     profit_total: Total,
     pub(super) exposure: Total,
+    exposure_without_stop: Total,
     positions: u32,
     unpriced: u32,
     is_outdated: bool,
@@ -152,6 +154,7 @@ impl Figures {
         let trading = state.trading();
         let mut quantity = Total::ZERO;
         let mut value = Total::ZERO;
+        let mut value_without_stop = Total::ZERO;
         let mut lacks_price = false;
 
         for key in holders {
@@ -172,10 +175,15 @@ impl Figures {
             let profit = sums.profit(trading.counters.position(key), instrument);
             self.profit_total = self.profit_total.plus(profit);
             value = value.plus(held.times(sums.price).times(instrument.contract_size));
+
+            let uncovered = uncovered_quantity(state, key).min(held.absolute());
+            value_without_stop =
+                value_without_stop.plus(uncovered.times(sums.price).times(instrument.contract_size));
         }
 
         let absolute_value = value.max(value.negated());
         self.exposure = self.exposure.plus(absolute_value);
+        self.exposure_without_stop = self.exposure_without_stop.plus(value_without_stop.min(absolute_value));
         self.positions += u32::from(lacks_price || !quantity.is_zero());
         self.unpriced += u32::from(lacks_price);
 
@@ -187,10 +195,20 @@ impl Figures {
 
     /// Adds the figures of another account in the same asset.
     pub(super) fn add(&mut self, other: &Self) {
-        let Self { profit_today, profit_total, exposure, positions, unpriced, is_outdated, fees } = other;
+        let Self {
+            profit_today,
+            profit_total,
+            exposure,
+            exposure_without_stop,
+            positions,
+            unpriced,
+            is_outdated,
+            fees,
+        } = other;
         self.profit_today = self.profit_today.plus(*profit_today);
         self.profit_total = self.profit_total.plus(*profit_total);
         self.exposure = self.exposure.plus(*exposure);
+        self.exposure_without_stop = self.exposure_without_stop.plus(*exposure_without_stop);
         self.positions += positions;
         self.unpriced += unpriced;
         self.is_outdated |= is_outdated;
@@ -205,6 +223,13 @@ impl Figures {
     }
 }
 
+/// Returns the part of a position that no confirmed stop would close. Dust cannot have a stop, so it does not
+/// count.
+fn uncovered_quantity(state: &State, key: &PositionKey) -> Total {
+    let uncovered = PositionStops::of(state.desk(), key).cover().uncovered;
+    if state.desk().is_dust(key, uncovered) { Total::ZERO } else { uncovered }
+}
+
 fn has_current_price(state: &State, key: &PositionKey) -> bool {
     let price = state.trading().account_price(&key.account, &key.symbol, state.wall_ms().unwrap_or_default());
     price.and_then(|price| price.age_ms).is_some_and(|age_ms| age_ms <= MARKET_PRICE_AGE_MS_MAX)
@@ -212,8 +237,16 @@ fn has_current_price(state: &State, key: &PositionKey) -> bool {
 
 pub(super) fn to_wire(by_asset: ByAsset) -> Vec<v1::Figures> {
     let row = |(asset, figures): (Asset, Figures)| {
-        let Figures { profit_today, profit_total, exposure, positions, unpriced, is_outdated, fees } =
-            figures;
+        let Figures {
+            profit_today,
+            profit_total,
+            exposure,
+            exposure_without_stop,
+            positions,
+            unpriced,
+            is_outdated,
+            fees,
+        } = figures;
 
         // A sum that lacks a position is not shown.
         let known = |amount: Total| (unpriced == 0).then(|| amount.to_string());
@@ -222,6 +255,7 @@ pub(super) fn to_wire(by_asset: ByAsset) -> Vec<v1::Figures> {
             profit_today: known(profit_today),
             profit_total: known(profit_total),
             exposure: known(exposure),
+            exposure_without_stop: known(exposure_without_stop),
             positions,
             unpriced,
             outdated: is_outdated,

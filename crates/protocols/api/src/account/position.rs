@@ -245,6 +245,7 @@ pub(super) fn all_to_wire(state: &State, positions: Vec<Position>) -> Vec<v1::Po
 
 fn to_wire(state: &State, position: Position) -> v1::Position {
     let cover = Cover::of_row(state.desk(), &position);
+    let entry_price = entry_price(state, &position);
     let is_futures = state
         .trading()
         .configuration
@@ -298,7 +299,20 @@ fn to_wire(state: &State, position: Position) -> v1::Position {
         margin: margin.map(margin_to_wire),
         covered_quantity: Some(cover.quantity.to_string()),
         stop_price: cover.stop_price.map(|price| Total::from(price).to_string()),
+        entry_price: entry_price.map(|price| Total::from(price).to_string()),
     }
+}
+
+/// Returns the average price of a strategy's position. An account has none, because its strategies can be on
+/// opposite sides.
+fn entry_price(state: &State, position: &Position) -> Option<Decimal> {
+    let key = PositionKey {
+        account: position.account.clone(),
+        symbol: position.symbol.clone(),
+        position_side: position.position_side,
+        holder: Holder::Strategy(position.strategy.clone()?),
+    };
+    state.trading().average_price(&key)
 }
 
 fn margin_to_wire(
