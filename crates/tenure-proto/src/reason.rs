@@ -47,6 +47,15 @@ macro_rules! reasons {
                     $(Self::$reason => $meaning.trim_ascii_start(),)+
                 }
             }
+
+            /// Returns the caller's next step, as `docs/reasons.md` has it.
+            pub fn advice(self) -> String {
+                let comment = match self {
+                    $(Self::$reason => concat!($($next),+),)+
+                };
+                let words = comment.trim_start_matches(" * Next:").split_whitespace();
+                words.collect::<Vec<_>>().join(" ")
+            }
         }
     };
 }
@@ -125,7 +134,7 @@ reasons! {
     /// * Next: `tenure order list`
     UnknownOrder = "UNKNOWN_ORDER", NotFound;
     /// The strategy must not trade this account, symbol or order.
-    /// * Next: Allow it in the desk file. See docs/desk.md#set-up-the-desk.
+    /// * Next: Allow it in the desk file. See docs/desk.md#change-the-desk.
     NotPermitted = "NOT_PERMITTED", PermissionDenied;
     /// The request is for the other mode of account.
     /// * Next: `order submit` for gateway accounts, `order authorize` and `order report` for direct ones.
@@ -135,7 +144,7 @@ reasons! {
     OrderState = "ORDER_STATE", FailedPrecondition;
     /// Orders, order keys, switches, users or the state that an order carries are at their limit.
     /// * Next: Close open orders, and use keys that begin with a timestamp. See
-    ///   docs/trading.md#how-long-keys-are-checked.
+    ///   docs/trading.md#idempotency-keys.
     Full = "FULL", ResourceExhausted;
     /// Nodes hold different states, and no majority agrees.
     /// * Next: `tenure status` shows the digests. Repair the cluster before you trade.
@@ -147,7 +156,7 @@ reasons! {
     /// * Next: `tenure user list`, `tenure token list`
     UnknownUser = "UNKNOWN_USER", NotFound;
     /// The request has no valid login.
-    /// * Next: Log in with an access token. See docs/access.md#log-in.
+    /// * Next: Log in with an access token. See docs/security.md#log-in.
     LoginRequired = "LOGIN_REQUIRED", Unauthenticated;
     /// The user has no permission for the request, or for its lease or account.
     /// * Next: `tenure user show NAME` shows the permissions. An admin grants more.

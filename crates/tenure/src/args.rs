@@ -95,6 +95,12 @@ pub enum Command {
     Member(Member),
     /// Show the cluster's nodes, leader and problems. Works while only some nodes answer.
     Status,
+    /// Explain a problem of `tenure status` or the reason of a refusal, and what to do. Needs no cluster.
+    Explain {
+        /// The code of a problem, such as stop_lost, or a reason, such as FENCED.
+        #[arg(allow_negative_numbers = true)]
+        code: String,
+    },
     /// Show every change of leader and how long each phase of the failover took.
     History {
         /// Show only changes newer than this age, such as 24h.

@@ -6,7 +6,7 @@
 
 use std::path::Path;
 
-use clap::Parser;
+use clap::{Arg, CommandFactory, Parser};
 
 use crate::args::Args;
 use crate::help;
@@ -41,16 +41,45 @@ fn documented_commands_parse() {
     assert!(parsed > 40, "only {parsed} commands were found");
 }
 
+/// A command within a sentence can lack arguments, but its words and flags must exist.
+#[test]
+fn commands_in_sentences_exist() {
+    let mut root = Args::command();
+    root.build();
+
+    for (page, text) in pages() {
+        let prose = text.split("```").step_by(2);
+        let spans = prose.flat_map(|part| part.split('`').skip(1).step_by(2));
+        for span in spans.filter(|span| span.starts_with("tenure ")) {
+            let mut command = &root;
+            for word in span.split_whitespace().skip(1).take_while(|word| *word != "--") {
+                if let Some(flag) = word.strip_prefix("--") {
+                    let is_named = |argument: &Arg| {
+                        argument.get_long() == Some(flag)
+                            || argument.get_all_aliases().is_some_and(|all| all.contains(&flag))
+                    };
+                    assert!(command.get_arguments().any(is_named), "{page}: {span}");
+                } else if let Some(subcommand) = command.find_subcommand(word) {
+                    command = subcommand;
+                } else {
+                    let is_verb = word.chars().all(|letter| letter.is_ascii_lowercase());
+                    assert!(!(is_verb && command.is_subcommand_required_set()), "{page}: {span}");
+                }
+            }
+        }
+    }
+}
+
 #[test]
 fn help_examples_parse() {
-    for (full_name, text) in help::EXAMPLES {
+    for (full_name, text) in help::all_examples() {
         let examples = commands(text);
         let shows_command = examples.iter().any(|example| example.join(" ").contains(full_name));
         assert!(shows_command, "no example runs `{full_name}`");
 
         let nested: Vec<_> = examples.iter().filter_map(|example| command_under_lease(example)).collect();
         for example in examples.iter().chain(&nested) {
-            if let Err(error) = help::command().try_get_matches_from(example) {
+            if let Err(error) = help::command(help::FirstPage::Complete).try_get_matches_from(example) {
                 panic!("{full_name}: {example:?}: {error}");
             }
         }

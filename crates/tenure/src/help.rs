@@ -1,7 +1,9 @@
-//! The parts of `--help` that clap does not derive: the groups of commands on the first page, and the
+//! The parts of the help that clap does not derive: its first page in a short and a complete form, and the
 //! examples.
 //!
 //! They change only the help, never how a command line is parsed.
+
+use std::ffi::OsString;
 
 use clap::{Command, CommandFactory};
 
@@ -12,147 +14,80 @@ const GROUPS: [(&str, &[&str]); 8] = [
     ("Get started", &["dev", "setup", "init", "context", "completion"]),
     ("Elect a leader", &["lease", "election"]),
     ("Trade", &["desk", "run", "order", "position", "balance", "reconcile", "journal", "statement", "venue"]),
-    ("Stop trading", &["stop", "resume", "kill-switch", "mode", "breaker"]),
-    ("Monitor", &["status", "check", "history", "report", "audit", "notify", "safeguard"]),
+    ("Halt trading", &["stop", "resume", "kill-switch", "mode", "breaker"]),
+    ("Monitor", &["status", "explain", "check", "history", "report", "audit", "notify", "safeguard"]),
     ("Operate the cluster", &["node", "member", "leader", "drain", "upgrade", "backup", "recover"]),
     ("Control access", &["user", "role", "token", "cert"]),
     ("Test and rehearse", &["drill", "experiment", "venue-sim", "bench", "redis"]),
 ];
 
-/// The full names of the most used commands, each with its examples. `documented.rs` parses them.
-pub const EXAMPLES: [(&str, &str); 12] = [
-    (
-        "tenure dev",
-        r"
-  # Start a cluster with two bots that trade.
-  tenure dev --demo
-
-  # Start a second cluster on other ports, and keep its data.
-  tenure dev --base-port 8000 --data second",
-    ),
-    (
-        "tenure setup create",
-        r"
-  # Write the folder `desk` for three machines.
-  tenure setup create desk --node node1=10.0.0.1 --node node2=10.0.0.2 \
-    --node node3=10.0.0.3",
-    ),
-    (
-        "tenure status",
-        r"
-  # Show the cluster of the context `desk`.
-  tenure status --context desk
-
-  # Reach a cluster through one of its nodes, and print JSON.
-  tenure status --endpoints 10.0.0.1:7101 -o json",
-    ),
-    (
-        "tenure desk apply",
-        r#"
-  # Save the desk. Edit the file, preview the change, and apply it.
-  tenure desk show > desk.toml
-  tenure desk apply desk.toml --dry-run
-  tenure desk apply desk.toml --reason "raise the limits""#,
-    ),
-    (
-        "tenure run",
-        r"
-  # Run Freqtrade as the strategy `trend`. A second copy waits as its standby.
-  tenure run trend -- freqtrade trade --config config.json
-
-  # Show the choices and check the bot's configuration, but start nothing.
-  tenure run trend --dry-run -- freqtrade trade",
-    ),
-    (
-        "tenure lease acquire",
-        r"
-  # Acquire a lease for 30 seconds, and print its fencing token.
-  tenure lease acquire desk --holder bot-1 --ttl 30s
-
-  # Wait up to a minute for the lease to become free.
-  tenure lease acquire desk --holder bot-2 --ttl 30s --wait 1m",
-    ),
-    (
-        "tenure lease exec",
-        r"
-  # Run a bot under a lease. A second copy waits as its standby.
-  tenure lease exec grid -- ./bot --config bot.toml
-
-  # Serve Binance's API to the bot, and send its orders through the cluster.
-  tenure lease exec grid --exchange-port 9000 --account main --strategy grid \
-    -- ./bot",
-    ),
-    (
-        "tenure order submit",
-        r"
-  # Buy at the market. `lease exec` provides the lease and its fencing token.
-  tenure lease exec manual -- tenure order submit --account main \
-    --strategy manual --symbol BTCUSDT --side buy --type market \
-    --quantity 0.001 --key $(date +%s%3N)-1 --trader ann --wait closed
-
-  # Place a limit order under a lease that you hold with token 22.
-  tenure order submit --account main --strategy manual --symbol BTCUSDT \
-    --side buy --type limit --quantity 0.001 --price 59000 \
-    --key $(date +%s%3N)-2 --trader ann --lease manual --token 22",
-    ),
-    (
-        "tenure order list",
-        r"
-  # List the orders that rest at the exchange.
-  tenure order list --account main --status open,partially_filled
-
-  # Print a strategy's orders of the last 24 hours, one JSON document a line.
-  tenure order list --strategy manual --since 24h -o jsonl",
-    ),
-    (
-        "tenure position list",
-        r"
-  # Show the positions of one account.
-  tenure position list --account main
-
-  # Print one position as JSON.
-  tenure position list --strategy manual --symbol BTCUSDT -o json",
-    ),
-    (
-        "tenure stop",
-        r#"
-  # Open no more positions. Bots still move their stops and exit.
-  tenure stop --reason "news at noon"
-
-  # Close the positions of one strategy at the market.
-  tenure stop --scope strategy:trend --flatten --reason "odd fills""#,
-    ),
-    (
-        "tenure kill-switch engage",
-        r#"
-  # Stop all new orders, and cancel the open ones except protective stops.
-  tenure kill-switch engage --cancel --keep-stops --reason "runaway bot"
-
-  # Stop the new orders of one strategy.
-  tenure kill-switch engage --scope strategy:manual --reason "odd fills"
-
-  # Preview the market orders that would close the positions of an account.
-  tenure kill-switch engage --scope account:main --flatten --dry-run"#,
-    ),
+/// The commands of `tenure -h`, each with a summary of one line.
+const FIRST_COMMANDS: [(&str, &str); 12] = [
+    ("dev", "Start a cluster and a simulated exchange on this machine"),
+    ("setup", "Set up a cluster, an account or a bot for production"),
+    ("status", "Show the nodes, and each problem with its next step"),
+    ("explain", "Print the runbook of a problem"),
+    ("run", "Run a bot with a standby, behind the cluster's limits"),
+    ("lease", "Acquire and watch leases with fencing tokens"),
+    ("desk", "Show and change accounts, strategies and limits"),
+    ("order", "Submit, cancel and list orders"),
+    ("position", "Show positions with their P&L and their stops"),
+    ("statement", "Show an account's books for a day"),
+    ("stop", "Open no more positions; bots can still exit"),
+    ("resume", "Take back `stop`"),
 ];
 
+/// The examples of all commands, each under a line such as `## tenure order list`. `documented.rs` parses
+/// them.
+const EXAMPLES: &str = include_str!("examples.txt");
+
+/// The form of the help of `tenure` itself.
+#[derive(Clone, Copy)]
+pub enum FirstPage {
+    /// A dozen commands, which fit one screen.
+    Short,
+    /// All commands and options.
+    Complete,
+}
+
+impl FirstPage {
+    /// Chooses the page by the raw arguments, because clap has one template for `-h` and `--help`.
+    pub fn for_arguments(mut arguments: impl Iterator<Item = OsString>) -> Self {
+        if arguments.any(|argument| argument == "--help" || argument == "help") {
+            Self::Complete
+        } else {
+            Self::Short
+        }
+    }
+}
+
 /// Returns the command line of [`Args`] with its complete help.
-pub fn command() -> Command {
+pub fn command(first_page: FirstPage) -> Command {
     let root = Args::command();
-    let template = first_page_template(&root);
+    let template = match first_page {
+        FirstPage::Short => short_template(&root),
+        FirstPage::Complete => complete_template(&root),
+    };
     with_examples(root, "tenure").help_template(template)
 }
 
-/// Returns the examples of a command such as `tenure order list`. The text begins with a line break.
+/// Returns the full name of each command that has examples, with their text.
+pub fn all_examples() -> impl Iterator<Item = (&'static str, &'static str)> {
+    let sections = EXAMPLES.split("## ").filter_map(|section| section.split_once('\n'));
+    sections.map(|(full_name, text)| (full_name, text.trim_end()))
+}
+
+/// Returns the examples of a command such as `tenure order list`.
 pub fn examples(full_name: &str) -> Option<&'static str> {
-    EXAMPLES.iter().find(|(name, _)| *name == full_name).map(|(_, text)| *text)
+    all_examples().find(|(name, _)| *name == full_name).map(|(_, text)| text)
 }
 
 /// Adds the examples to the help of a command, and to that of all commands below it.
 fn with_examples(mut command: Command, full_name: &str) -> Command {
     if let Some(text) = examples(full_name) {
         let header = *command.get_styles().get_header();
-        command = command.after_help(format!("{header}Examples:{header:#}{text}"));
+        let indented = text.replace('\n', "\n  ").replace("\n  \n", "\n\n");
+        command = command.after_help(format!("{header}Examples:{header:#}\n  {indented}"));
     }
 
     command.mut_subcommands(|subcommand| {
@@ -161,9 +96,23 @@ fn with_examples(mut command: Command, full_name: &str) -> Command {
     })
 }
 
+/// Returns clap's template for `tenure -h`.
+fn short_template(root: &Command) -> String {
+    let header = root.get_styles().get_header();
+    let literal = root.get_styles().get_literal();
+
+    let mut template = String::from("Tenure decides which trading bot may act, and records every order.\n\n");
+    template += &format!("{{usage-heading}} {{usage}}\n\n{header}Common commands:{header:#}\n");
+    for (name, summary) in FIRST_COMMANDS {
+        template += &format!("  {literal}{name:9}{literal:#}  {summary}\n");
+    }
+    template += &format!("\nNew here? Try: {literal}tenure dev --demo{literal:#}\n");
+    template + "`tenure --help` lists all commands, and `tenure help COMMAND` explains one."
+}
+
 /// Returns clap's template for `tenure --help`. clap knows only one heading for all subcommands, so the
 /// template contains the groups as finished text.
-fn first_page_template(root: &Command) -> String {
+fn complete_template(root: &Command) -> String {
     let header = root.get_styles().get_header();
 
     let mut template = String::from("{about-with-newline}\n{usage-heading} {usage}\n\n");
@@ -203,10 +152,29 @@ mod tests {
     /// shell.
     const EXAMPLE_WIDTH_MAX: usize = 80;
 
+    /// The lines of a standard terminal, less one for the prompt.
+    const SCREEN_LINES: usize = 23;
+
     /// Returns the output of a command such as `tenure order list` with `--help`.
     fn help_page(full_name: &str) -> String {
-        let words = full_name.split(' ').chain(["--help"]);
-        command().try_get_matches_from(words).unwrap_err().to_string()
+        page(full_name, "--help")
+    }
+
+    fn page(full_name: &str, flag: &str) -> String {
+        let words = full_name.split(' ').chain([flag]);
+        let first_page = FirstPage::for_arguments(words.clone().map(OsString::from));
+        command(first_page).try_get_matches_from(words).unwrap_err().to_string()
+    }
+
+    #[test]
+    fn short_page_fits_one_screen() {
+        let page = page("tenure", "-h");
+        assert!(page.lines().count() <= SCREEN_LINES, "{page}");
+        assert!(page.lines().all(|line| line.len() <= EXAMPLE_WIDTH_MAX), "{page}");
+
+        for (name, _) in FIRST_COMMANDS {
+            assert!(Args::command().find_subcommand(name).is_some(), "{name}");
+        }
     }
 
     #[test]
@@ -241,15 +209,15 @@ mod tests {
 
     #[test]
     fn help_shows_examples() {
-        for (full_name, _) in EXAMPLES {
+        for (full_name, _) in all_examples() {
             assert!(help_page(full_name).contains("\nExamples:\n"), "{full_name}");
         }
     }
 
     #[test]
     fn examples_fit_a_standard_terminal() {
-        for line in EXAMPLES.iter().flat_map(|(_, text)| text.lines()) {
-            assert!(line.chars().count() <= EXAMPLE_WIDTH_MAX, "{line}");
+        for line in EXAMPLES.lines() {
+            assert!("  ".len() + line.chars().count() <= EXAMPLE_WIDTH_MAX, "{line}");
         }
     }
 }

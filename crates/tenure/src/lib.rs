@@ -4,7 +4,7 @@
 //! * `args`: the definition of the command line; `help`: its groups of commands and its examples;
 //! * `slips`: warnings of probable typing errors; `command`: the dispatch;
 //! * `cluster`, `trading` and `access`: the operator's commands, by subject;
-//! * `dev`: a cluster on this machine; `venue_sim`: the simulated exchange.
+//! * `explain`: the runbooks; `dev`: a cluster on this machine; `venue_sim`: the simulated exchange.
 //!
 //! The node, `lease exec`, `experiment` and `redis doctor` are crates of their own. `cli-common` has exit
 //! codes and output.
@@ -18,6 +18,7 @@ mod command;
 mod dev;
 #[cfg(test)]
 mod documented;
+mod explain;
 mod help;
 #[cfg(test)]
 mod reference;
@@ -39,7 +40,7 @@ use crate::cluster::lease::Lease;
 /// Runs the command that the arguments of this process name.
 pub fn run() -> ExitCode {
     consensus::abort_on_panic();
-    let matches = help::command().try_get_matches();
+    let matches = help::command(help::FirstPage::for_arguments(std::env::args_os())).try_get_matches();
     let (args, matches) = match matches.and_then(|matches| Ok((Args::from_arg_matches(&matches)?, matches))) {
         Ok(parsed) => parsed,
         Err(error) => return usage(&error),
@@ -55,6 +56,7 @@ pub fn run() -> ExitCode {
         Command::Node(Node { config: Some(config), end_with, command: None }) => {
             run_node(config, *end_with).map(done)
         }
+        Command::Explain { code } => explain::run(code, format).map(done),
         Command::Dev(dev) => dev::run(dev).map(done),
         Command::VenueSim(exchange) => venue_sim::run(exchange).map(done),
         Command::Lease(Lease::Exec(exec)) => {
@@ -80,7 +82,7 @@ pub fn run() -> ExitCode {
 /// Makes the hints of this process address the cluster that its command line names.
 fn install_hints(args: &Args) {
     // These commands use no context, so `--context` would only confuse.
-    const WITHOUT_CLUSTER: [&str; 5] = ["dev", "context", "setup", "experiment", "recover"];
+    const WITHOUT_CLUSTER: [&str; 6] = ["dev", "context", "setup", "experiment", "recover", "explain"];
 
     let Some(flags) = args.target.for_hints() else { return };
     let mut commands =

@@ -13,6 +13,8 @@ use crate::help;
 const HEAD: &str = "\
 # Commands
 
+*This page is generated from the command line in `crates/tenure`.*
+
 Every command of `tenure`, with its arguments. `tenure COMMAND --help` shows the same, and explains each value of a choice.
 [reasons.md](reasons.md) has the exit codes.
 
@@ -24,8 +26,6 @@ Every command of `tenure`, with its arguments. `tenure COMMAND --help` shows the
 | words of a choice | in any case |
 | names of accounts, strategies, symbols, venues and users | exact. One that matches nothing causes a warning with the nearest name. |
 | tables | Control characters are escaped, and so is a line break. JSON has the exact text. |
-
-<!-- Generated: UPDATE_GOLDENFILES=1 cargo test reference_is_current -->
 
 ## Global options
 ";
@@ -39,7 +39,7 @@ fn reference_is_current() {
         let about = command.get_long_about().or(command.get_about()).map(ToString::to_string);
         page += &format!("\n{level} {name}\n\n{}\n{}", sentence(&about.unwrap_or_default()), table(command));
         if let Some(examples) = help::examples(&name) {
-            page += &format!("\nExamples:\n\n```sh{}\n```\n", examples.replace("\n  ", "\n"));
+            page += &format!("\nExamples:\n\n```sh\n{examples}\n```\n");
         }
     }
 
@@ -61,6 +61,29 @@ fn every_argument_has_help() {
         without_help.extend(arguments.map(|argument| format!("{name} {}", argument.get_id())));
     }
     assert!(without_help.is_empty(), "no help text: {without_help:#?}");
+}
+
+#[test]
+fn every_change_has_an_example() {
+    // The last words of the commands that only read.
+    let reading = "check completion export findings get health history incident list margin plan quorum \
+                   reads reliability schema show silences statement status symbols tail transfers unresolved verify watch";
+    let only_reads = |name: &str| {
+        name.starts_with("tenure check ")
+            || name == "tenure reconcile report"
+            || reading.split(' ').any(|word| name.ends_with(&format!(" {word}")))
+    };
+
+    let root = Args::command();
+    let mut lacking = commands(&root, "tenure");
+    lacking.retain(|(name, command)| {
+        !command.has_subcommands() && !only_reads(name) && help::examples(name).is_none()
+    });
+    assert!(
+        lacking.is_empty(),
+        "add to examples.txt: {:#?}",
+        Vec::from_iter(lacking.iter().map(|(name, _)| name))
+    );
 }
 
 /// Returns all visible commands below one, each with its full name and followed by its own.

@@ -111,7 +111,8 @@ impl Failure {
             Exit::NoQuorum,
             "UNREACHABLE",
             message,
-            "check --endpoints and that the nodes are running; `tenure dev` starts a local cluster",
+            "check --endpoints and that the nodes are running; `tenure dev` starts a local cluster, and \
+             `tenure explain no_quorum` has the steps for one that is down",
         )
     }
 

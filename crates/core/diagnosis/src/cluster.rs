@@ -181,7 +181,8 @@ fn node_faults(node: &v1::DiagnosedNode, is_serving: bool) -> Vec<Problem> {
     // Every node that answers reports its version.
     if node.version.is_none() {
         let what = format!("{name} does not answer at {api}");
-        return vec![Code::NodeUnreachable.warning(what, "start it, or see its log")];
+        let next = "start it on its machine: systemctl start tenure; or see its log: journalctl -u tenure";
+        return vec![Code::NodeUnreachable.warning(what, next)];
     }
     if node.removed {
         return vec![

@@ -18,6 +18,7 @@ pub mod disk;
 pub mod limits;
 mod problem;
 pub mod repetition;
+pub mod runbook;
 mod safeguards;
 pub mod security;
 mod self_checks;

@@ -46,7 +46,7 @@ fn expiring_certificate(node: &str, certificate: &v1::Certificate, now_ms: i64) 
         _ => format!("a certificate of {node} expires in {days} days: {subject}, {file}"),
     };
     let next = "tenure setup renew DIR, then the commands that it prints; \
-                without a set-up folder: tenure cert issue; see docs/tls.md";
+                without a set-up folder: tenure cert issue; see docs/security.md";
     Some(about(node, Code::CertificateExpiring.problem(severity(days)?, what, next)))
 }
 

@@ -119,7 +119,7 @@ record! {
         pub duration_ms: u64,
         /// The first part of it, until the watchdog expired. The objective leaves that out.
         pub watchdog_ms: u64,
-        /// docs/service-levels.md lists the causes.
+        /// docs/monitoring.md#service-levels lists the causes.
         pub cause: String,
         /// The bot was stopped in order.
         pub planned: bool,
@@ -152,7 +152,7 @@ record! {
     pub struct TradingStop from v1::TradingStop {
         pub at: Option<String> = rfc3339(at_unix_ms),
         pub duration_ms: u64,
-        /// docs/service-levels.md lists the causes.
+        /// docs/monitoring.md#service-levels lists the causes.
         pub cause: String,
         /// Null for the whole account.
         pub symbol: Option<String>,
@@ -168,7 +168,7 @@ record! {
 pub struct Outage {
     at: Option<String>,
     duration_ms: u64,
-    /// docs/service-levels.md lists the causes.
+    /// docs/monitoring.md#service-levels lists the causes.
     cause: String,
 }
 

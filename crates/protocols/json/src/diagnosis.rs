@@ -59,8 +59,7 @@ pub struct Problem {
     pub next: String,
     /// The code of the problem from which this one follows.
     pub caused_by: Option<String>,
-    /// The node, venue, account or scope that it concerns. Only commands use it.
-    #[serde(skip)]
+    /// The node, venue, account or scope that it concerns. Can be empty.
     pub subject: String,
 }
 

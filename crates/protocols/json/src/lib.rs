@@ -27,6 +27,7 @@ pub mod diagnosis;
 pub mod election;
 pub mod enforcement;
 pub mod error;
+pub mod explanation;
 pub mod journal;
 pub mod leadership;
 pub mod lease;

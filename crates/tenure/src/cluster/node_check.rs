@@ -118,7 +118,8 @@ pub async fn run_with_peers(file: &Path, target: &Target, format: Format) -> Res
         security.operator = tls.client()?;
     }
     results.extend(security.certificates().iter().map(|certificate| check_certificate(&name, certificate)));
-    let refused = |fault| CheckResult::new(&name, "certificate", Level::Critical, fault, "see docs/tls.md");
+    let refused =
+        |fault| CheckResult::new(&name, "certificate", Level::Critical, fault, "see docs/security.md");
     results.extend(security.faults().into_iter().map(refused));
 
     results.extend(peers::check(&config, security, &target.login()?, endpoints).await);

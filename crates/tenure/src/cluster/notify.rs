@@ -70,7 +70,7 @@ async fn test(client: &Client, receiver: Option<String>, format: Format) -> Resu
             Some(name) => format!("no node that answers has a receiver {name}"),
             None => "no node that answers has a receiver of notifications".into(),
         };
-        let next = "tenure setup notify DIR KIND=FILE, or add [notify.NAME] to each config file; see docs/notifications.md";
+        let next = "tenure setup notify DIR KIND=FILE, or add [notify.NAME] to each config file; see docs/monitoring.md#get-notified";
         return Err(Failure::new(Exit::Error, "NO_RECEIVER", message, next).into());
     }
 

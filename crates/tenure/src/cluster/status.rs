@@ -112,12 +112,12 @@ fn table(cluster: &Diagnosis) -> String {
     if cluster.problems.is_empty() {
         text += "no problems\n";
     } else {
-        let mut problems = Table::with_head(&["severity", "problem", "next"]);
+        let mut problems = Table::with_head(&["severity", "code", "problem", "next"]);
 
         // Only causes get a row. Their consequences are named in it.
         for problem in cluster.problems.iter().filter(|problem| problem.caused_by.is_none()) {
             let what = problem.what.clone() + &consequences(cluster, problem);
-            problems.row([problem.severity.clone(), what, for_target(&problem.next)]);
+            problems.row([problem.severity.clone(), problem.code.clone(), what, for_target(&problem.next)]);
         }
         text += &problems.to_string();
     }
@@ -128,6 +128,9 @@ fn table(cluster: &Diagnosis) -> String {
     }
     for note in &cluster.notes {
         text += &format!("note: {}; see `{}`\n", text::printable(&note.what), for_target(&note.next));
+    }
+    if !cluster.problems.is_empty() {
+        text += "\n`tenure explain CODE` prints the runbook of a problem.\n";
     }
     text
 }

@@ -185,6 +185,7 @@ async fn ask_cluster(client: &Client, command: Command, format: Format) -> Resul
         | Command::Experiment(_)
         | Command::Redis(_)
         | Command::Completion { .. }
+        | Command::Explain { .. }
         | Command::Recover { .. }
         | Command::Context(_)
         | Command::Role(_)

@@ -94,7 +94,7 @@ fn progress_of(report: &v1::AccountReport) -> Option<String> {
     let is_pending = report.discrepancies.iter().any(|discrepancy| discrepancy.code == "balance_pending");
     match report.run {
         Some(v1::VerificationRun { lists, verified_lists }) if verified_lists < lists || lists == 0 => {
-            Some(format!("account {account}: {verified_lists} of {lists} lists are verified"))
+            Some(format!("account {account}: {verified_lists} of the exchange's {lists} lists are verified"))
         }
         None if !is_pending => None,
         _ => Some(format!("account {account}: comparing the balances")),

@@ -4,7 +4,7 @@
 //! differs from the desk. Notes are computed for each request from memory. They must never change the state
 //! or send a request to an exchange.
 //!
-//! `cargo xtask reference` writes their table in `docs/problems.md` from the doc comments of [`NoteKind`].
+//! The runbooks of the crate `diagnosis` explain each code.
 
 use std::collections::BTreeSet;
 
@@ -39,67 +39,23 @@ pub struct Note {
 /// The kind of a note. All kinds but one are warnings, which a diagnosis lists as problems.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NoteKind {
-    /// A venue has a `kind` without an adapter. Its orders are sent as to Binance Spot.
-    /// * Next: Correct the desk file.
     UnknownVenueKind,
-    /// An account or a strategy is beyond its daily loss limit.
-    /// * Next: Wait for the next trading day, or raise the limit. See docs/positions.md#daily-loss-limit.
     LossLimit,
-    /// An account has orders from after a backup.
-    /// * Next: `tenure reconcile report`. See docs/positions.md#restored-orders.
     RestoredOrders,
-    /// An account was removed from the desk while it had open orders.
-    /// * Next: Add it again, until they are closed. See docs/risk.md#the-books-match-the-coins.
     AbandonedOrders,
-    /// An account gets no events from its exchange, and is polled instead: its stream is refused, or connects
-    /// and stays silent.
-    /// * Next: `tenure venue check`. See docs/reconciliation.md#without-events.
     NoEvents,
-    /// An account cannot be compared with its exchange.
-    /// * Next: `tenure venue check`
     NoComparison,
-    /// The exchange lists a balance, a position or an open order in a form that Tenure cannot read. The rest
-    /// of the account trades on.
-    /// * Next: Check the row at the exchange. See docs/reconciliation.md#rows-that-cannot-be-read.
     RowsUnreadable,
-    /// The leader gets no market prices, so the limits of an account use old ones or refuse orders. A loss
-    /// can go unnoticed.
-    /// * Next: `tenure venue check`. See docs/positions.md#daily-loss-limit.
     NoPrices,
-    /// The income of a futures account cannot be read, so the log may lack funding payments.
-    /// * Next: `tenure venue check`
     IncomeUnread,
-    /// Rows of an account's journal have not been verified for an hour, or an idle symbol for two days.
-    /// * Next: `tenure reconcile run`. See docs/books.md#verification.
     VerificationBehind,
-    /// The settings of a futures account cannot be read. After a change of leader only reducing orders pass
-    /// until they can.
-    /// * Next: `tenure venue check`
     SettingsUnread,
-    /// The countdown of a futures account was not renewed. The exchange cancels its orders when it runs out.
-    /// * Next: `tenure venue check`
     CountdownFailed,
-    /// A futures exchange is overloaded, and refuses the entries of an account. Exits and cancels pass.
-    /// * Next: Wait for the exchange.
     Overloaded,
-    /// A kill switch with `--flatten` has not finished on an account.
-    /// * Next: Remove the obstacle that it names. See docs/stopping.md#close-all-positions.
     FlattenWaits,
-    /// A kill switch with `--flatten` has left a position that is more than dust.
-    /// * Next: Repeat the command, or close the position at the exchange. See
-    ///   docs/stopping.md#positions-that-remain.
     FlattenIncomplete,
-    /// The leader sends no orders of an account, and the feature level is too low to record why.
-    /// * Next: `tenure venue check`
     NotSent,
-    /// The desk and the exchange have different names for an asset of a symbol.
-    /// * Next: Correct the desk file by `tenure desk symbols`. See
-    ///   docs/reconciliation.md#rules-that-differ-from-the-exchanges.
     AssetsDiffer,
-    /// A symbol's `tick` or `step` differs from the exchange's, or the desk allows more than the exchange
-    /// does.
-    /// * Severity: note
-    /// * Next: See docs/reconciliation.md#rules-that-differ-from-the-exchanges.
     RulesDiffer,
 }
 
@@ -312,7 +268,7 @@ impl Controller {
         for account in trading.configuration.accounts().filter(|it| it.mode == AccountMode::Direct) {
             if !read.contains(&account.venue) && price_gap::needs_prices(trading, account) {
                 let cause = format!("the leader does not read {}", account.venue);
-                notes.push(no_prices(&account.id, &cause, "add a bridge, see docs/bridge.md"));
+                notes.push(no_prices(&account.id, &cause, "add a bridge, see docs/ccxt.md"));
             }
         }
         notes

@@ -4,6 +4,8 @@
 //! the API.
 
 use axum::http::Uri;
+use serde_json::json;
+use tenure_json::explanation::Explanation;
 
 use super::{HTML, Page};
 use crate::refusal::Refusal;
@@ -21,16 +23,19 @@ const FILES: &[(&str, &str)] = embed![
     "views/login.js"
 ];
 
-/// A desk's machines may not reach the internet, so the runbooks come with the program.
-const RUNBOOKS: (&str, &str) = ("runbooks.md", include_str!("../../../../../docs/runbooks.md"));
-
 pub(crate) async fn index() -> Page<&'static str> {
     Page(HTML, include_str!("../../console/index.html"))
 }
 
-pub(crate) async fn file(uri: Uri) -> Result<Page<&'static str>, Refusal> {
+pub(crate) async fn file(uri: Uri) -> Result<Page<String>, Refusal> {
     let wanted = uri.path().trim_start_matches("/console/");
-    let Some((name, text)) = FILES.iter().chain([&RUNBOOKS]).find(|(name, _)| *name == wanted) else {
+
+    // A desk's machines may not reach the internet, so the runbooks come with the program.
+    if let Some(runbook) = wanted.strip_prefix("runbooks/").and_then(Explanation::find) {
+        return Ok(Page("application/json", json!(runbook).to_string()));
+    }
+
+    let Some((name, text)) = FILES.iter().find(|(name, _)| *name == wanted) else {
         return Err(Refusal::not_found(format!("unknown path {}", uri.path()), "the console is at /"));
     };
     let content_type = match name.rsplit('.').next() {
@@ -39,7 +44,7 @@ pub(crate) async fn file(uri: Uri) -> Result<Page<&'static str>, Refusal> {
         Some("svg") => "image/svg+xml",
         _ => "text/plain; charset=utf-8",
     };
-    Ok(Page(content_type, text))
+    Ok(Page(content_type, (*text).to_owned()))
 }
 
 #[cfg(test)]
@@ -50,17 +55,7 @@ mod tests {
 
     #[test]
     fn console_is_below_200_kib() {
-        let bytes: usize = FILES.iter().chain([&RUNBOOKS]).map(|(_, text)| text.len()).sum();
+        let bytes: usize = FILES.iter().map(|(_, text)| text.len()).sum();
         assert!(bytes + include_str!("../../console/index.html").len() < BYTES_MAX, "{bytes}");
-    }
-
-    #[test]
-    fn runbooks_of_problems_exist() {
-        let view = include_str!("../../console/views/runbook.js");
-        let names = view.split('"').filter(|word| word.starts_with("Tenure"));
-        assert!(names.clone().count() > 10);
-        for name in names {
-            assert!(RUNBOOKS.1.contains(&format!("\n## {name}\n")), "{name}");
-        }
     }
 }

@@ -1,4 +1,4 @@
-//! The service level objectives of `docs/service-levels.md`, judged by the records of a period.
+//! The service level objectives of `docs/monitoring.md#service-levels`, judged by the records of a period.
 //!
 //! An objective that the records cannot prove or disprove has no verdict.
 

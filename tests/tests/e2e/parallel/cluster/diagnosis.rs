@@ -90,7 +90,10 @@ fn keys(object: &Value) -> Vec<&String> {
 
 /// Returns a problem of gRPC in the form that the command line prints.
 fn as_json(problem: &v1::Problem) -> Value {
-    let v1::Problem { code, what, since_unix_ms, next, caused_by, .. } = problem;
+    let v1::Problem { code, subject, what, since_unix_ms, next, caused_by, .. } = problem;
     let severity = if problem.severity() == v1::Severity::Critical { "critical" } else { "warning" };
-    json!({"code": code, "severity": severity, "what": what, "since": since_unix_ms, "next": next, "caused_by": caused_by})
+    json!({
+        "code": code, "subject": subject, "severity": severity, "what": what, "since": since_unix_ms,
+        "next": next, "caused_by": caused_by,
+    })
 }
