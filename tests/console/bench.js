@@ -1,5 +1,5 @@
 // `cargo xtask bench console`: the size of the console, the time to open each view on a small and a large desk, and the cost of ten
-// open tabs for lease writes. docs/benchmarks-operation.md has the method. The exit code is 1 if a figure misses its goal.
+// open tabs for lease writes. docs/benchmarks-loads.md has the method. The exit code is 1 if a figure misses its goal.
 
 import { setTimeout as pause } from "node:timers/promises";
 

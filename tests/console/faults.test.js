@@ -46,6 +46,25 @@ test("overview shows the bots and their curves", async () => {
   await show(page, "leases");
 });
 
+test("positions of the demo have stops", async () => {
+  await show(page, "positions?strategy=demo");
+  await eventually(async () => assert.match((await rows(page, "Positions", "Stop")).join(), /^[\d.]+,[\d.]+$/));
+  await show(page, "leases");
+});
+
+test("outage is one problem, and marks the prices", async () => {
+  await show(page, "overview");
+  await cluster.exchange("firewall", { block: "connections" });
+  await panel(page, "Problems").getByText("It causes:").first().waitFor();
+  await panel(page, "Profit today").getByText("old price").first().waitFor();
+  await eventually(async () => assert.equal(parseInt(await page.locator(".summary .badge").textContent()), (await rows(page, "Problems", "Runbook")).length));
+
+  await cluster.exchange("firewall", { block: "nothing" });
+  await panel(page, "Profit today").getByText("old price").first().waitFor({ state: "detached" });
+  await page.getByText("no problems").waitFor();
+  await show(page, "leases");
+});
+
 test("ten tabs leave a connection free", async () => {
   // This proxy never answers a read of orders. The tabs want 20 different ones, and the browser has six connections.
   let [held, heldMax] = [0, 0];

@@ -149,15 +149,25 @@ test("overview equals the command line", async () => {
   await agree(() => rows(page, "Accounts", "Unresolved"), [["0"], ["1"]]);
   assert.match((await rows(page, "Exchanges", "Leader's weight this minute"))[0][0], /^[\d,]+ of 6,000$/);
   await page.getByRole("link", { name: "balance_differs" }).click();
-  await panel(page, "TenureBalanceUnexplained").getByText("Remedy.").waitFor();
+  const { steps } = await cluster.run("explain balance_differs");
+  await agree(() => panel(page, "balance_differs").locator("li").allTextContents(), steps.map((step) => step.replaceAll("`", "")));
 });
 
-test("overview begins with the trader's figures", async () => {
+test("problems and nodes are on the first screen", async () => {
   await show(page, "overview");
-  assert.deepEqual((await page.locator("h2").allTextContents()).slice(0, 4), ["Profit today", "Exposure and limits", "Strategies", "Charts"]);
+  assert.deepEqual((await page.locator("h2").allTextContents()).slice(0, 4), ["Problems", "Cluster", "Profit today", "Exposure and limits"]);
+  const { y, height } = await panel(page, "Cluster").boundingBox();
+  assert.ok(y + height < page.viewportSize().height);
+
+  await panel(page, "Problems").getByRole("link", { name: "balance_differs" }).click();
+  await panel(page, "balance_differs").getByText("tenure reconcile findings").waitFor();
+});
+
+test("overview has the trader's figures", async () => {
+  await show(page, "overview");
   assert.deepEqual(await rows(page, "Strategies", "Strategy", "State", "Active bot"), [["manual", "active", MARKUP], ["mm", "active", "bot-2"]]);
 
-  const headline = (title) => panel(page, title).locator(".headline data");
+  const headline = (title) => panel(page, title).locator(".headline > div data");
   const shown = () => Promise.all(["Profit today", "Exposure and limits"].map((title) => headline(title).getAttribute("title")));
   await agree(shown, async () => {
     const [{ profit_today, exposure }] = (await (await fetch(`${cluster.url()}/api/v1/overview`)).json()).totals;
@@ -233,6 +243,29 @@ test("resolve settles an unknown order", async () => {
   await show(page, "orders");
   assert.match(await act(page, `Resolve order ${unknown}`, "Resolve", "not at the exchange"), /NEVER_PLACED/);
   assert.deepEqual(await cluster.run("order unresolved"), []);
+});
+
+test("stop covers exposure until it is canceled", async () => {
+  const withoutStop = async () => Number((await rows(page, "Strategies", "Without a stop"))[0][0]);
+  const [{ quantity, price, entry_price }] = await cluster.run("position list --strategy manual --symbol BTCUSDT");
+  const { average_price } = await cluster.run(`order get ${filled}`);
+  assert.ok(Math.abs(entry_price / average_price - 1) < 0.002, `${entry_price} after a fill at ${average_price}`);
+  await show(page, "positions?strategy=manual&symbol=BTCUSDT");
+  await agree(() => rows(page, "Positions", "Entry price"), [[plain(entry_price)]]);
+
+  const stop = await cluster.place(manual, { side: "SELL", type: "STOP_LOSS", quantity: "0.1", stop_price: "55000" }, "OPEN");
+  await show(page, "overview");
+  await eventually(async () => assert.ok(Math.abs((await withoutStop()) - (quantity - 0.1) * price) < 10));
+
+  await show(page, "orders");
+  await page.getByRole("button", { name: `Cancel order ${stop}` }).click();
+  await page.getByText("Warning: this order protects its position.").waitFor();
+  assert.match(await confirm(page, "Cancel the stop", "closing by hand"), /is canceling/);
+  await page.getByRole("button", { name: "Close" }).click();
+  await eventually(async () => assert.equal((await cluster.run(`order get ${stop}`)).status, "CANCELED"));
+
+  await show(page, "overview");
+  await eventually(async () => assert.ok(Math.abs((await withoutStop()) - quantity * price) < 10));
 });
 
 test("mode and breaker stop accounts", async () => {
@@ -317,7 +350,7 @@ test("views are accessible, and fit a phone", async () => {
   for (const [colorScheme, width] of [["light", 1280], ["dark", 360]]) {
     await page.emulateMedia({ colorScheme });
     await page.setViewportSize({ width, height: 720 });
-    for (const view of [...VIEWS, `order?id=${filled}`, "runbook?name=TenureNodeFault"]) {
+    for (const view of [...VIEWS, `order?id=${filled}`, "runbook?code=stop_lost"]) {
       await show(page, view);
       await assertAccessible(page);
       assert.equal(await page.evaluate("document.documentElement.scrollWidth"), width, view);

@@ -118,6 +118,20 @@ export function setBreaker(venue, verb) {
 }
 
 /** @param {Order} order */
+export function cancelOrder(order) {
+  const { order_id, side, quantity, venue, flags } = order;
+  const isCover = flags.includes("protective_stop");
+  const warning = "Warning: this order protects its position. Without it, nothing limits the loss until the bot places another stop. ";
+  confirm({
+    title: `Cancel order ${order_id}`,
+    verb: isCover ? "Cancel the stop" : "Cancel the order",
+    effect: () => `${isCover ? warning : ""}${printable(`${side} ${quantity} ${positionName(order)}`)} is canceled at ${venue}. It can still be filled until the exchange confirms that.`,
+    request: () => [`orders/${order_id}/force-cancel`],
+    done: () => `The cluster is canceling order ${order_id}. The list of orders shows when the exchange has confirmed it.`,
+  });
+}
+
+/** @param {Order} order */
 export function resolveOrder({ order_id, client_order_id, venue }) {
   confirm({
     title: `Resolve order ${order_id}`,

@@ -244,3 +244,23 @@ export function requestId() {
   const random = [...crypto.getRandomValues(new Uint8Array(9))].map((byte) => byte.toString(16).padStart(2, "0")).join("");
   return `${Date.now().toString(16).padStart(12, "0")}7${random.slice(0, 3)}8${random.slice(3)}`;
 }
+
+/**
+ * Returns the problems that get a row. The others follow from one of these, and are named in its row.
+ * @param {Cluster} state
+ */
+export function causes({ problems }) {
+  return problems.filter(({ caused_by }) => !caused_by);
+}
+
+/**
+ * Returns whether the leader gets no market prices for one of these accounts, or by default for any. Their figures then show the last price.
+ * @param {string[]} [accounts]
+ */
+export function lacksPrices(accounts) {
+  const venues = accounts?.map((name) => desk().body?.configuration.accounts[name]?.venue);
+  const concerns = (/** @type {string[] | undefined} */ names, /** @type {string} */ subject) => !names || !subject || names.includes(subject);
+  return (cluster().body?.problems ?? []).some(
+    ({ code, subject }) => (code === "prices_missing" && concerns(accounts, subject)) || (code === "exchange_down" && concerns(venues?.filter((it) => it !== undefined), subject)),
+  );
+}

@@ -6,7 +6,7 @@
 
 import { engageKillSwitch } from "./actions.js";
 import { exactSwitch } from "./amounts.js";
-import { cluster, desk, hasNoDesk, isStale, logIn, login, mayOperate, token } from "./api.js";
+import { causes, cluster, desk, hasNoDesk, isStale, logIn, login, mayOperate, token } from "./api.js";
 import { banners } from "./banners.js";
 import { h } from "./dom.js";
 import { counted } from "./format.js";
@@ -47,7 +47,7 @@ function summary(state) {
     if (!body && !state.failure) return badge("idle", "connecting");
     if (!body || isStale(state)) return badge("bad", "no current data");
     if (!body.quorum) return badge("bad", "no quorum");
-    if (body.problems.length > 0) return badge(isCritical ? "bad" : "warn", counted(body.problems.length, "problem"));
+    if (body.problems.length > 0) return badge(isCritical ? "bad" : "warn", counted(causes(body).length, "problem"));
     return isStopped ? badge("bad", "stopped") : badge("good", "no problems");
   };
   const href = address("overview", { panel: body?.problems.length ? "Problems" : "Cluster" });

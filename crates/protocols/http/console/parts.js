@@ -96,6 +96,14 @@ export function badge(tone, text) {
 }
 
 /**
+ * Marks a figure that rests on a price which is not current.
+ * @param {Child} figure
+ */
+export function oldPrice(figure) {
+  return h("span.stale.old-price", { title: "The price is not current." }, figure, " ", badge("warn", "old price"));
+}
+
+/**
  * Returns a bar that is filled to a share. By default it warns from 80 % on.
  * @param {number} share
  * @param {Tone} [tone]

@@ -286,6 +286,7 @@
  * @typedef {{
  *   asset: string,
  *   exposure: string | null,
+ *   exposure_without_stop: string | null,
  *   fees: Record<string, string>,
  *   outdated: boolean,
  *   positions: number,
@@ -710,6 +711,7 @@
  *   by_hand: string,
  *   cost: string | null,
  *   covered_quantity: string | null,
+ *   entry_price: string | null,
  *   fees: Record<string, string>,
  *   funding: string | null,
  *   limits: Array<LimitUsage>,
@@ -756,6 +758,7 @@
  *   next: string,
  *   severity: string,
  *   since: string | null,
+ *   subject: string,
  *   what: string,
  * }} Problem
  */

@@ -9,7 +9,7 @@ import { get } from "../api.js";
 import { h } from "../dom.js";
 import { NONE, duration, positionName, printable } from "../format.js";
 import { address, facts, moment, panel, table } from "../parts.js";
-import { side, size, status } from "./orders.js";
+import { cancelButton, side, size, status } from "./orders.js";
 
 /** @param {URLSearchParams} query */
 export function order(query) {
@@ -19,7 +19,7 @@ export function order(query) {
   if (!/^(\d+|\w{16})$/.test(id)) return h("p", {}, "The address needs an order id or a client order id: #/order?id=ID. ", back);
   /** @type {Answer<Order>} */
   const answer = get(`api/v1/orders/${id}`);
-  return [panel(`Order ${id}`, answer, terms, back), answer.body && [panel("Life", answer, life), panel("Fills", answer, fills)]];
+  return [panel(`Order ${id}`, answer, terms, [answer.body && cancelButton(answer.body), back]), answer.body && [panel("Life", answer, life), panel("Fills", answer, fills)]];
 }
 
 /** @param {Order} it */

@@ -4,7 +4,7 @@
 /** @import {Column, Tone} from "../parts.js" */
 /** @import {Order} from "../types.js" */
 
-import { resolveOrder } from "../actions.js";
+import { cancelOrder, resolveOrder } from "../actions.js";
 import { averagePrice, exact, instrumentOf, price } from "../amounts.js";
 import { MEDIUM_POLL_MS, desk, get, symbolOf } from "../api.js";
 import { signOf } from "../decimal.js";
@@ -58,6 +58,8 @@ export function orders(query) {
   ];
   /** @type {Column<Order>} */
   const resolve = ["", (order) => action("Resolve", `order ${order.order_id}`, () => resolveOrder(order)), "number"];
+  /** @type {Column<Order>} */
+  const cancel = ["", cancelButton, "number"];
   const more = unresolved.next && h("span.faint", {}, "More may follow: filter them, or run tenure order unresolved.");
   // A node ends a search after a number of orders, so a page can be empty although older ones match.
   const none = (/** @type {Answer<unknown>} */ { next }, /** @type {string} */ text) => (next ? "None on this page. Older orders were not searched." : text);
@@ -69,7 +71,7 @@ export function orders(query) {
       ["symbol", "Symbol"],
     ]),
     panel("Unresolved", unresolved, (rows) => list(rows, none(unresolved, "No order is unresolved."), [resolve]), more),
-    panel("Orders", listed, (rows) => list(rows, none(listed, "No order matches.")), pages("orders", query, listed, "before")),
+    panel("Orders", listed, (rows) => list(rows, none(listed, "No order matches."), [cancel]), pages("orders", query, listed, "before")),
   ];
 }
 
@@ -89,6 +91,17 @@ function list(rows, empty, further = []) {
   const shown = table(rows, ({ order_id }) => order_id, [...COLUMNS, ...further], empty);
   shown.classList.add("orders");
   return shown;
+}
+
+/**
+ * Returns the button that cancels an open order. The cluster sends no cancel for a direct account, or for an order that was placed by hand.
+ * @param {Order} order
+ */
+export function cancelButton(order) {
+  const isOpen = ["OPEN", "PARTIALLY_FILLED", "PENDING_CANCEL"].includes(order.status ?? "");
+  const isGateway = desk().body?.configuration.accounts[order.account ?? ""]?.mode === "gateway";
+  const isByHand = order.flags.includes("external") && !order.flags.some((flag) => flag === "adopted" || flag === "restored");
+  return isOpen && isGateway && !isByHand && action("Cancel", `order ${order.order_id}`, () => cancelOrder(order));
 }
 
 /** @param {Order} order */

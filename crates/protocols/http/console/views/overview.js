@@ -1,17 +1,16 @@
-// Overview: the trader's figures and charts, then whether each account can trade, and the state of the cluster.
+// Overview: first the problems and the nodes, because they answer whether all is well. Then the trader's figures, and the accounts.
 
 /** @import {Answer} from "../api.js" */
 /** @import {Cluster, Desk, KillSwitch, Member, Order, Overview} from "../types.js" */
 
 import { drain, leftOpen, releaseKillSwitch, setBreaker, setMode, transferLeadership } from "../actions.js";
-import { MEDIUM_POLL_MS, cluster, desk, get, hasNoDesk, isStale } from "../api.js";
+import { MEDIUM_POLL_MS, causes, cluster, desk, get, hasNoDesk, isStale } from "../api.js";
 import { h } from "../dom.js";
 import { NONE, counted, decimal, printable, words } from "../format.js";
 import { ROWS_FIRST, ROWS_MAX, action, address, badge, facts, label, moment, panel, table, usage } from "../parts.js";
 import { charts } from "./charts.js";
 import { elections } from "./elections.js";
 import { latestOrders } from "./orders.js";
-import { runbookOf } from "./runbook.js";
 import { figure, today } from "./today.js";
 
 /** The number of obstacles that the row of an account lists. */
@@ -43,15 +42,15 @@ export function overview(query) {
   ];
   const ofCluster = [
     Boolean(state.body?.problems.length) && panel("Problems", state, problems),
-    hasSwitches && panel("Switches", state, switches),
     panel("Cluster", state, (body) => [quorum(body), nodes(body)]),
+    hasSwitches && panel("Switches", state, switches),
   ];
-  if (hasNoDesk()) return [elections(), ...ofCluster];
+  if (hasNoDesk()) return [...ofCluster, elections()];
 
   return [
+    ...ofCluster,
     ...(isEmpty ? [] : [...today(figures), charts(query, names), latestOrders()]),
     panel("Accounts", withDesk, list, action("Set mode", "of a scope", () => setMode())),
-    ...ofCluster,
     panel("Exchanges", state, (body) => exchanges(body, configuration)),
   ];
 }
@@ -84,8 +83,8 @@ function accounts(state, configuration, isKnown, current) {
       ["Account", ({ name }) => h("a", { href: address("orders", { account: name }) }, label(name))],
       ["State", ({ rank }) => (isKnown ? verdict(rank) : badge("idle", "unknown"))],
       ["Why, and what next", ({ found }) => explained(found), "prose"],
-      ["Profit today", ({ figures }) => figure(figures, "profit_today"), "number"],
-      ["Exposure", ({ figures }) => figure(figures, "exposure"), "number"],
+      ["Profit today", ({ name, figures }) => figure(figures, "profit_today", [name]), "number"],
+      ["Exposure", ({ name, figures }) => figure(figures, "exposure", [name]), "number"],
       ["Exchange", ({ venue }) => label(venue ?? null)],
       ["Sent by", ({ mode }) => (mode === "direct" ? "its bots" : "the cluster")],
       ["Unresolved", ({ unresolved }) => unresolved, "number"],
@@ -109,13 +108,13 @@ function problems(state) {
     return codes.size > 0 && h("div.faint", {}, `It causes: ${[...codes].join(", ")}`);
   };
   return table(
-    state.problems.filter(({ caused_by }) => !caused_by).sort((one, other) => Number(isCritical(other)) - Number(isCritical(one))),
+    causes(state).sort((one, other) => Number(isCritical(other)) - Number(isCritical(one))),
     ({ code }) => code,
     [
       ["Severity", (problem) => badge(isCritical(problem) ? "bad" : "warn", problem.severity)],
       ["Problem", ({ code, what }) => [printable(what), consequences(code)], "prose"],
       ["Next step", ({ next }) => printable(next), "prose"],
-      ["Runbook", ({ code }) => h("a", { href: address("runbook", { name: runbookOf(code) }) }, code), "code"],
+      ["Runbook", ({ code }) => h("a", { href: address("runbook", { code }) }, code), "code"],
     ],
     "",
     ROWS_FIRST,

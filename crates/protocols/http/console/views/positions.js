@@ -1,14 +1,15 @@
 // Positions: findings with both sides, positions with their profit, margins of futures, the use of limits, and balances.
 
 /** @import {Answer} from "../api.js" */
+/** @import {Child} from "../dom.js" */
 /** @import {AccountMargin, Balance, Desk, Finding, Position} from "../types.js" */
 
 import { amount, averagePrice, byAsset, exact, instrumentOf, price, profit, totals } from "../amounts.js";
-import { desk, get, symbolOf } from "../api.js";
+import { desk, get, lacksPrices, symbolOf } from "../api.js";
 import { difference, signOf } from "../decimal.js";
 import { h } from "../dom.js";
 import { NONE, percent, positionName, printable } from "../format.js";
-import { badge, bar, facts, filters, label, moment, panel, table } from "../parts.js";
+import { badge, bar, facts, filters, label, moment, oldPrice, panel, table } from "../parts.js";
 
 /** These lists have no pages, and a large desk has thousands of rows. */
 const POLL_MS = 2000;
@@ -65,11 +66,14 @@ function sums(rows) {
   // A symbol whose assets are unknown has a total of its own. A position that is flat needs no price.
   const total = (/** @type {"cost" | "profit"} */ field) =>
     totals(counted.map((row) => [instrumentOf(row).quote ?? row.symbol, row[field] ?? (signOf(row.quantity) === 0 ? "0" : null)]));
-  return rows.length > 0 && facts([["Total profit", byAsset(total("profit"), profit)], ["Total cost", byAsset(total("cost"))]]);
+  const totalProfit = byAsset(total("profit"), profit);
+  const isOld = counted.some((row) => signOf(row.quantity) !== 0 && lacksPrices([row.account]));
+  return rows.length > 0 && facts([["Total profit", isOld ? oldPrice(totalProfit) : totalProfit], ["Total cost", byAsset(total("cost"))]]);
 }
 
 /** @param {Position[]} rows */
 function quantities(rows) {
+  const priced = (/** @type {Position} */ row, /** @type {Child} */ figure) => (signOf(row.quantity) !== 0 && lacksPrices([row.account]) ? oldPrice(figure) : figure);
   return table(
     rows,
     (row) => `${row.account} ${row.strategy} ${positionName(row)}`,
@@ -81,8 +85,9 @@ function quantities(rows) {
       ["Open to buy", (row) => amount(row.open_buy, instrumentOf(row).base), "number"],
       ["Open to sell", (row) => amount(row.open_sell, instrumentOf(row).base), "number"],
       ["Cost", (row) => amount(row.cost, instrumentOf(row).quote), "number"],
-      ["Price", (row) => price(row.price, instrumentOf(row)), "number"],
-      ["Profit", (row) => profit(row.profit, instrumentOf(row).quote), "number"],
+      ["Entry price", (row) => averagePrice(row.entry_price, instrumentOf(row)), "number"],
+      ["Price", (row) => priced(row, price(row.price, instrumentOf(row))), "number"],
+      ["Profit", (row) => priced(row, profit(row.profit, instrumentOf(row).quote)), "number"],
       ["Covered", (row) => amount(row.covered_quantity, instrumentOf(row).base), "number"],
       ["Stop", (row) => price(row.stop_price, instrumentOf(row)), "number"],
     ],

@@ -6,10 +6,11 @@
 /** @import {Cluster, Figures, LimitUse, Overview, StrategyOverview} from "../types.js" */
 
 import { amount, byAsset, profit } from "../amounts.js";
-import { cluster, isStale } from "../api.js";
+import { cluster, isStale, lacksPrices } from "../api.js";
+import { signOf } from "../decimal.js";
 import { h } from "../dom.js";
 import { NONE, counted, percent, printable, words } from "../format.js";
-import { ROWS_FIRST, address, badge, bar, facts, label, panel, table } from "../parts.js";
+import { ROWS_FIRST, address, badge, bar, facts, label, oldPrice, panel, table } from "../parts.js";
 
 /** @type {Record<string, string>} */
 const LIMIT_NAMES = { position_max: "Position", open_orders_max: "Open orders", daily_notional_max: "Daily notional", daily_loss_max: "Daily loss" };
@@ -32,25 +33,35 @@ export function today(answer) {
 }
 
 /**
- * Returns one of the figures of an account or a strategy, with a line for each asset.
+ * Returns one of the figures of some accounts, by default of all, with a line for each asset. It is marked while a price is old.
  * @param {Figures[]} figures
- * @param {"profit_today" | "profit_total" | "exposure"} field
+ * @param {"profit_today" | "profit_total" | "exposure" | "exposure_without_stop"} field
+ * @param {string[]} [accounts]
  */
-export function figure(figures, field) {
-  return byAsset(figures.map((one) => [one.asset, one[field]]), field === "exposure" ? amount : profit);
+export function figure(figures, field, accounts) {
+  const shown = byAsset(figures.map((one) => [one.asset, one[field]]), field.startsWith("exposure") ? amount : profit);
+  return figures.some((one) => hasOldPrice(one, accounts)) ? oldPrice(shown) : shown;
+}
+
+/**
+ * @param {Figures} figures
+ * @param {string[]} [accounts]
+ */
+function hasOldPrice({ outdated, positions }, accounts) {
+  return outdated || (positions > 0 && lacksPrices(accounts));
 }
 
 /** @param {Overview} overview */
 function profits({ totals }) {
   if (totals.length === 0) return headline(totals, "profit_today", "Nothing was traded yet.");
   const unpriced = totals.reduce((count, figures) => count + figures.unpriced, 0);
-  const doubts = [unpriced > 0 && `${counted(unpriced, "position")} without a price`, totals.some(({ outdated }) => outdated) && "a price is older than 10 min"];
+  const doubts = [unpriced > 0 && `${counted(unpriced, "position")} without a price`, totals.some((one) => hasOldPrice(one)) && "a price is not current"];
   const note = ["realised and unrealised", doubts.map((doubt) => doubt && h("div.age", {}, doubt))];
   return [headline(totals, "profit_today", note), facts([["Since the first trade", figure(totals, "profit_total")]])];
 }
 
 /**
- * Returns the large figures of the desk. They are grey while a price is old.
+ * Returns the large figures of the desk.
  * @param {Figures[]} totals
  * @param {"profit_today" | "exposure"} field
  * @param {Child} note
@@ -60,7 +71,7 @@ function headline(totals, field, note) {
     "div.headline",
     {},
     totals.length === 0 && h("div.idle", {}, NONE),
-    totals.map((figures) => h(figures.outdated ? "div.stale" : "div", {}, figure([figures], field))),
+    totals.map((figures) => h("div", {}, figure([figures], field))),
     h("footer.faint", {}, note),
   );
 }
@@ -76,9 +87,19 @@ function exposure({ totals, accounts, strategies }) {
   return h(
     "div.exposure",
     {},
-    headline(totals, "exposure", positions === 0 ? "No position is open." : `in ${counted(positions, "open position")}`),
+    headline(totals, "exposure", positions === 0 ? "No position is open." : [`in ${counted(positions, "open position")}`, withoutStop(totals)]),
     fullest.length === 0 ? h("p.faint", {}, "No limit on positions, open orders or the day is set.") : h("ul.meters", {}, fullest.map(meter)),
   );
+}
+
+/**
+ * Returns the line with the exposure whose loss no stop limits. It is left out while a position has no price.
+ * @param {Figures[]} totals
+ */
+function withoutStop(totals) {
+  if (totals.some(({ exposure_without_stop }) => exposure_without_stop === null)) return null;
+  const bare = totals.filter(({ exposure_without_stop }) => signOf(exposure_without_stop ?? "0") > 0);
+  return bare.length === 0 ? h("div", {}, "all of it has a stop") : h("div.age", {}, figure(bare, "exposure_without_stop"), " without a stop");
 }
 
 /** @param {LimitUse & {owner: string}} limit */
@@ -115,8 +136,9 @@ function strategies({ strategies }, isKnown) {
       ["Active bot", ({ lease }) => label(lease?.holder ?? null), "prose"],
       ["Standbys", standbys, "prose"],
       ["Accounts", ({ accounts }) => label(named(accounts)), "prose"],
-      ["Profit today", ({ figures }) => figure(figures, "profit_today"), "number"],
-      ["Exposure", ({ figures }) => figure(figures, "exposure"), "number"],
+      ["Profit today", ({ figures, accounts }) => figure(figures, "profit_today", accounts), "number"],
+      ["Exposure", ({ figures, accounts }) => figure(figures, "exposure", accounts), "number"],
+      ["Without a stop", ({ figures, accounts }) => figure(figures, "exposure_without_stop", accounts), "number"],
       ["Fullest limit", ({ limits: [limit] }) => (limit ? h("span.usage", { title: nameOf(limit) }, bar(limit.share), percent(limit.share)) : NONE)],
     ],
     "The desk has no strategy. To add one with its bot, run tenure setup bot.",
