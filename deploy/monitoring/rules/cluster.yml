@@ -1,4 +1,5 @@
 # Alerts on the cluster and its nodes. Every aggregation keeps the label `cluster`.
+# The lines with "##" above an alert are its runbook, from which docs/runbooks.md is generated.
 
 groups:
   - name: tenure-cluster
@@ -10,6 +11,11 @@ groups:
       - record: instance:tenure_cut_off
         expr: tenure_quorum_age_seconds >= 5 and on (cluster) cluster:tenure_quorum == 1
 
+      ## Meaning: No node has proved a quorum for 20 s, or Prometheus gets no answer from any node.
+      ## Impact: Nothing is committed, so bots lose their leases. Open orders stay at the exchange.
+      ## Diagnosis: If `tenure status` shows a leader, only the scrapes fail. Prometheus has the error under Status, Targets; an expired
+      ##   token gives 401.
+      ## Remedy: Follow docs/problems.md#no_quorum or docs/problems.md#no_commits.
       - alert: TenureQuorumLost
         expr: cluster:tenure_quorum == 0
         for: 15s
@@ -18,6 +24,10 @@ groups:
           summary: "No node reports a quorum: leases cannot be renewed, and no order is authorised."
           runbook: docs/runbooks.md#tenurequorumlost
 
+      ## Meaning: The cluster has a quorum, but no leader has completed its failover for 45 s.
+      ## Impact: Gateway accounts take no orders.
+      ## Diagnosis: `tenure history` shows where the failover is stuck.
+      ## Remedy: Follow docs/problems.md#leader_not_active.
       - alert: TenureNoActiveLeader
         expr: max by (cluster) (tenure_active unless on (cluster, instance) instance:tenure_cut_off) == 0
         for: 45s
@@ -26,6 +36,10 @@ groups:
           summary: "No leader has completed its failover."
           runbook: docs/runbooks.md#tenurenoactiveleader
 
+      ## Meaning: The node has answered no scrape for a minute.
+      ## Impact: A cluster of three works on, but the next failure stops it.
+      ## Diagnosis: If `tenure status` shows the node as healthy, only its HTTP port or the scrape is at fault.
+      ## Remedy: Follow docs/problems.md#node_unreachable.
       - alert: TenureNodeDown
         expr: max by (cluster, instance) (up{job="tenure"}) == 0
         for: 1m
@@ -34,6 +48,11 @@ groups:
           summary: "Node {{ $labels.instance }} does not answer."
           runbook: docs/runbooks.md#tenurenodedown
 
+      ## Meaning: The node runs, but for a minute has not reached the majority or been a member.
+      ## Impact: Its clients get `NO_QUORUM`. A cluster of three survives no further failure.
+      ## Diagnosis: `tenure status` has the node's problem.
+      ## Remedy: Follow docs/problems.md#node_not_serving, docs/problems.md#node_not_replicating, docs/problems.md#disk_hangs,
+      ##   docs/problems.md#peer_connection_failed, docs/problems.md#node_data_lost or docs/problems.md#node_removed.
       - alert: TenureNodeCutOff
         expr: max by (cluster, instance) (instance:tenure_cut_off)
         for: 1m
@@ -42,6 +61,10 @@ groups:
           summary: "Node {{ $labels.instance }} runs, but does not reach the majority."
           runbook: docs/runbooks.md#tenurenodecutoff
 
+      ## Meaning: The node's state differs from the majority's, or its data went back in time.
+      ## Impact: It serves no client, and does not recover by itself.
+      ## Diagnosis: `tenure status` has the reason. A common one is a restored virtual machine.
+      ## Remedy: Follow docs/problems.md#node_out_of_service.
       - alert: TenureNodeOutOfService
         expr: max by (cluster, instance) (tenure_out_of_service) == 1
         labels: { severity: critical, team: platform }
@@ -49,6 +72,10 @@ groups:
           summary: "Node {{ $labels.instance }} is out of service: its state or data is wrong."
           runbook: docs/runbooks.md#tenurenodeoutofservice
 
+      ## Meaning: For 2 minutes only a bare majority of the nodes has acknowledged entries.
+      ## Impact: The loss of one more node ends the quorum.
+      ## Diagnosis: `tenure member list` shows whether a new node is still a learner.
+      ## Remedy: Follow docs/problems.md#no_failure_tolerance or docs/problems.md#too_few_voters.
       - alert: TenureNoFailureTolerance
         expr: |
           min by (cluster) (tenure_cluster_failure_tolerance unless on (cluster, instance) instance:tenure_cut_off) == 0
@@ -60,6 +87,11 @@ groups:
           runbook: docs/runbooks.md#tenurenofailuretolerance
 
       # A change counts up to twice. A failover drill or a rolling restart of three nodes stays below the threshold.
+      ## Meaning: The leader has changed more than six times in 15 minutes.
+      ## Impact: Each change delays writes, and closes gateway accounts for a moment.
+      ## Diagnosis: In `tenure history`, the cause `timeout` points to a slow disk, CPU contention or packet loss. `crash` points to the
+      ##   node's log.
+      ## Remedy: Keep a bad node from leading with `tenure drain ID`. If all machines are noisy, set `raft.profile = "robust"`.
       - alert: TenureLeaderFlapping
         expr: quantile by (cluster) (0.5, increase(tenure_raft_leader_changes_seen_total[15m])) > 12
         for: 1m
@@ -68,6 +100,10 @@ groups:
           summary: "The leader has changed more than six times in 15 minutes."
           runbook: docs/runbooks.md#tenureleaderflapping
 
+      ## Meaning: The node's process has restarted. The alert ends after 10 minutes.
+      ## Impact: One restart is harmless.
+      ## Diagnosis: `journalctl -u tenure --since -15min` shows a signal, a panic or a lack of memory.
+      ## Remedy: Silence the alert before planned restarts. See also docs/problems.md#node_crash_loop.
       - alert: TenureNodeRestarted
         expr: |
           max by (cluster, instance) (
@@ -78,6 +114,10 @@ groups:
           summary: "Node {{ $labels.instance }} has restarted."
           runbook: docs/runbooks.md#tenurenoderestarted
 
+      ## Meaning: For 2 minutes, over 5 % of a protocol's requests find no quorum, have an unknown outcome, or are given up by their client.
+      ## Impact: Bots retry, and can lose their leases.
+      ## Diagnosis: The cluster dashboard shows the load and the duration of log syncs.
+      ## Remedy: Move clients away from a node that is cut off or draining. Under overload, slow down the client that causes it.
       - alert: TenureRequestsFailing
         expr: |
           sum by (cluster, protocol) (rate(tenure_requests_total{result="failed"}[1m]))
@@ -89,6 +129,10 @@ groups:
           runbook: docs/runbooks.md#tenurerequestsfailing
 
       # Every problem without an alert of its own, also those that later versions add.
+      ## Meaning: `tenure status` has reported the problem in the label `code` for 5 minutes.
+      ## Impact: It depends on the code.
+      ## Diagnosis: `tenure status` names the node and the next command.
+      ## Remedy: Run `tenure explain CODE`, and follow its steps.
       - alert: TenureProblem
         expr: |
           max by (cluster, code) (
@@ -108,6 +152,10 @@ groups:
           summary: "The cluster reports the problem {{ $labels.code }}."
           runbook: docs/runbooks.md#tenureproblem
 
+      ## Meaning: No target has the job `tenure` and a label `cluster`.
+      ## Impact: The other alerts do not fire, or mix clusters.
+      ## Diagnosis: Compare Status, Targets of Prometheus with the shipped `prometheus.yml`.
+      ## Remedy: Correct the job. See docs/monitoring.md#prometheus-and-grafana.
       - alert: TenureNotScraped
         expr: absent(up{job="tenure", cluster!=""})
         for: 5m
@@ -118,6 +166,10 @@ groups:
 
   - name: tenure-nodes
     rules:
+      ## Meaning: The node's free space is below `log.reserve`, or its log could not grow.
+      ## Impact: When a majority is low, new data is refused.
+      ## Diagnosis: `tenure status` names all nodes that are low.
+      ## Remedy: Follow docs/problems.md#disk_low.
       - alert: TenureDiskFull
         expr: |
           max by (cluster, instance) (
@@ -129,6 +181,10 @@ groups:
           summary: "The free disk space of node {{ $labels.instance }} is below its reserve."
           runbook: docs/runbooks.md#tenurediskfull
 
+      ## Meaning: The file system with the data directory is more than 90 % full.
+      ## Impact: None yet.
+      ## Diagnosis: `tenure check disk` shows how much time is left.
+      ## Remedy: Follow docs/problems.md#disk_filling.
       - alert: TenureDiskFilling
         expr: max by (cluster, instance) (tenure_disk_used_ratio) > 0.9
         for: 5m
@@ -137,6 +193,10 @@ groups:
           summary: "The disk of node {{ $labels.instance }} is more than 90 % full."
           runbook: docs/runbooks.md#tenurediskfilling
 
+      ## Meaning: For 10 minutes, 1 in 100 log syncs has taken over 200 ms.
+      ## Impact: Every write waits for a sync, and a slow leader causes elections.
+      ## Diagnosis: Look for other programs that write to the disk, and for a cloud volume at its limit of operations.
+      ## Remedy: Give the node a disk of its own. Until then, `tenure drain ID` keeps it from leading.
       - alert: TenureDiskSlow
         expr: histogram_quantile(0.99, sum by (cluster, instance, le) (rate(tenure_disk_wal_fsync_duration_seconds_bucket[5m]))) > 0.2
         for: 10m
@@ -145,6 +205,10 @@ groups:
           summary: "1 in 100 log syncs of node {{ $labels.instance }} takes more than 200 ms."
           runbook: docs/runbooks.md#tenurediskslow
 
+      ## Meaning: More than 90 % of the memory of the node's control group, or of its machine, is used.
+      ## Impact: The kernel can kill the node.
+      ## Diagnosis: `process_resident_memory_bytes` shows whether the node itself has grown.
+      ## Remedy: Move other programs away, or add memory. On a shared machine, set `node.memory`.
       - alert: TenureMemoryHigh
         expr: max by (cluster, instance) (tenure_memory_used_ratio) > 0.9
         for: 5m
@@ -153,6 +217,10 @@ groups:
           summary: "More than 90 % of the memory at node {{ $labels.instance }} is used."
           runbook: docs/runbooks.md#tenurememoryhigh
 
+      ## Meaning: The node uses more than 90 % of its limit of open files.
+      ## Impact: Its listeners will soon refuse connections.
+      ## Diagnosis: `tenure_listener_connections` names the listener, and `ss -tn state established` its clients.
+      ## Remedy: Repair the client that leaks connections, or raise `LimitNOFILE` and restart the node.
       - alert: TenureOpenFilesHigh
         expr: max by (cluster, instance) (process_open_fds{job="tenure"} / process_max_fds) > 0.9
         for: 5m
@@ -161,6 +229,10 @@ groups:
           summary: "Node {{ $labels.instance }} uses more than 90 % of its limit of open files."
           runbook: docs/runbooks.md#tenureopenfileshigh
 
+      ## Meaning: The cluster has more than 90,000 keys and leases.
+      ## Impact: At 100,000, new keys are refused.
+      ## Diagnosis: If `tenure_lease_holders` is far below `tenure_keys`, a client writes keys without an expiry.
+      ## Remedy: Follow docs/problems.md#key_store_full.
       - alert: TenureKeysNearLimit
         expr: max by (cluster) (tenure_keys unless on (cluster, instance) instance:tenure_cut_off) > 90000
         for: 1m
@@ -170,6 +242,10 @@ groups:
           runbook: docs/runbooks.md#tenurekeysnearlimit
 
       # Critical in the last 7 days, as in `tenure status`.
+      ## Meaning: A certificate of a node or a CA expires in less than 30 days. In the last 7 days the alert is critical.
+      ## Impact: After the expiry, new connections of clients and peers fail.
+      ## Diagnosis: `tenure check cert` names the certificate.
+      ## Remedy: Follow docs/problems.md#certificate_expiring.
       - alert: TenureCertificateExpiring
         expr: min by (cluster, subject) (tenure_certificate_expiry_timestamp_seconds) - time() < 30 * 86400
         for: 5m
@@ -200,6 +276,13 @@ groups:
             and tenure_history_files_missing offset 5m + tenure_history_files_unindexed offset 5m > 0
           )
         labels: { kind: history_incomplete }
+      ## Meaning: The node has had the fault in the label `kind` within 5 minutes.
+      ## Impact: The node works on. With `history_incomplete` it refuses queries for some old orders.
+      ## Diagnosis: `journalctl -u tenure --since -15min` has the details.
+      ## Remedy: For `log_lines_dropped`, repair the reader of the log. For `exports_failed`, repair the OTLP collector. For
+      ##   `writes_failed`, slow down the client that overloads the cluster. For `peer_requests_refused`, stop the node that calls a wrong
+      ##   address. For `state_store_discarded`, check the disk, and replace the node if it happens again. See also
+      ##   docs/problems.md#history_incomplete.
       - alert: TenureNodeFault
         expr: instance_kind:tenure_node_faults > 0
         for: 1m
@@ -230,6 +313,12 @@ groups:
       - record: instance_kind:tenure_client_faults
         expr: sum by (cluster, instance) (increase(tenure_resp_writes_refused_total{command!="other"}[5m]))
         labels: { kind: writes_refused }
+      ## Meaning: Clients of the node have caused the fault in the label `kind`.
+      ## Impact: These clients lose connections, messages, locks or writes.
+      ## Diagnosis: On the node, `ss -tn state established` lists its clients.
+      ## Remedy: For `connections_refused` and `connections_evicted`, repair the client that leaks connections, or raise `LimitNOFILE`. For
+      ##   `logins_failed`, correct the client's password. For `slow_subscribers`, let the subscriber read faster. For `redlock`, see
+      ##   docs/redis.md#redlock. See also docs/problems.md#writes_refused.
       - alert: TenureClientFault
         expr: instance_kind:tenure_client_faults > 0
         for: 1m
@@ -262,6 +351,10 @@ groups:
               + on (cluster) group_left cluster:tenure_first_scrape:timestamp_seconds
           )
 
+      ## Meaning: The cluster has no record of a backup within the threshold, by default 2 hours.
+      ## Impact: A loss of all nodes would lose more data than the objective allows.
+      ## Diagnosis: `tenure status` has the cause of a failed run.
+      ## Remedy: Follow docs/problems.md#backup_stale.
       - alert: TenureBackupStale
         expr: cluster:tenure_backup_age:seconds > scalar(threshold:tenure_backup_age:seconds)
         for: 15s
@@ -270,6 +363,10 @@ groups:
           summary: "The last backup is too old, or there is none."
           runbook: docs/runbooks.md#tenurebackupstale
 
+      ## Meaning: No drill of the kind in the label `drill` has passed within the threshold, by default 36 days.
+      ## Impact: A failover or a restore can fail when you need it.
+      ## Diagnosis: `tenure report reliability --since 60d` lists the drills.
+      ## Remedy: Follow docs/problems.md#drill_overdue.
       - alert: TenureDrillOverdue
         expr: cluster_drill:tenure_drill_age:seconds > scalar(threshold:tenure_drill_age:seconds)
         for: 15s
@@ -278,6 +375,10 @@ groups:
           summary: "The {{ $labels.drill }} drill is overdue."
           runbook: docs/runbooks.md#tenuredrilloverdue
 
+      ## Meaning: The last drill of the kind in the label `drill` has failed.
+      ## Impact: A node cannot take over, a backup cannot be restored, or either takes too long.
+      ## Diagnosis: `tenure audit list` has the summary of the drill.
+      ## Remedy: Follow docs/problems.md#drill_failed.
       - alert: TenureDrillFailed
         expr: max by (cluster, drill) (tenure_drill_failed unless on (cluster, instance) instance:tenure_cut_off) == 1
         for: 15s

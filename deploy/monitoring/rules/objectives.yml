@@ -1,4 +1,5 @@
 # Service level objectives and their burn rates. thresholds.yml has the targets.
+# The lines with "##" above an alert are its runbook, from which docs/runbooks.md is generated.
 
 groups:
   - name: tenure-indicators
@@ -66,6 +67,12 @@ groups:
           * on (cluster) group_left clamp_max(cluster:tenure_observed:seconds / (30 * 86400), 1)
 
       # 2 % of the budget in an hour, or 5 % in six. Fewer than five slow orders page nobody.
+      ## Meaning: The objective in the label has used 2 % of its error budget in an hour, or 5 % in six hours. After an outage the alert
+      ##   lasts up to 30 minutes.
+      ## Impact: At this rate the budget of 30 days is gone within five days.
+      ## Diagnosis: `tenure report reliability --since 1d` lists the outages with their causes. For `orders`, compare the order duration
+      ##   with the exchange's latency on the trading dashboard: the rest is time in the cluster.
+      ## Remedy: Remove the cause of the longest outage. For `orders`, use a faster route to the exchange, or a faster disk.
       - alert: TenureBudgetBurnFast
         expr: |
           (
@@ -80,6 +87,10 @@ groups:
           runbook: docs/runbooks.md#tenurebudgetburnfast
 
       # 10 % of the budget in three days.
+      ## Meaning: The objective in the label has used 10 % of its error budget in three days, and still uses it too fast.
+      ## Impact: At this rate the objective is missed.
+      ## Diagnosis: Look in `tenure report reliability --since 3d` for a cause that repeats, or for a time of day.
+      ## Remedy: Remove the most frequent cause. Postpone risky changes while little budget is left.
       - alert: TenureBudgetBurnSlow
         expr: cluster_objective:tenure_burn_rate:3d > 1 and cluster_objective:tenure_burn_rate:6h > 1
         for: 15m
@@ -89,6 +100,11 @@ groups:
           runbook: docs/runbooks.md#tenurebudgetburnslow
 
       # Failovers are too rare for a rate. Each slow one fires for 30 minutes.
+      ## Meaning: The last failover took longer than its objective. The alert ends after 30 minutes.
+      ## Impact: Gateway accounts took no orders for that long, and the next failover can be as slow.
+      ## Diagnosis: `tenure history` has the time of each step. A slow election points to the network or a disk, and a slow reconciliation
+      ##   to the exchange or its rate limit.
+      ## Remedy: Remove that cause, and test the repair with `tenure drill failover`.
       - alert: TenureFailoverSlow
         expr: |
           max by (cluster) (tenure_failover_last_duration_seconds and min_over_time(tenure_active[30m]) == 0)

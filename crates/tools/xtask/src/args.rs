@@ -60,9 +60,10 @@ pub(crate) enum Task {
     Clients,
     /// Write docs/redis-compatibility.md from the command table and the last run of `clients`
     Compatibility,
-    /// Write the tables of metrics, reasons, problems, settings and limits in docs/, and the Python stubs,
-    /// from the code
+    /// Write the reference pages in docs/ that need no build, and the Python stubs
     Reference,
+    /// Build the manual as a site with search, in target/manual
+    Site,
     /// Run the lock tests of redis-py and the test suite of Redis against three nodes
     Suites {
         #[command(subcommand)]
@@ -192,7 +193,7 @@ pub(crate) enum Task {
     /// Measure a build in the profile `dist`, or the program in TENURE_BIN, on this machine
     #[command(subcommand)]
     Bench(Bench),
-    /// Write docs/console.png, the picture of the console in the README (15 minutes)
+    /// Write docs/console.png, the picture of the console in the README
     Screenshot,
     /// Upgrade nodes of the last release one by one under load, and back, and finish the upgrade (10 minutes)
     Upgrade {

@@ -66,7 +66,7 @@ fn check_files() -> Result<Vec<Outcome>> {
         ("cycles", print_findings(structure::cycles::too_large()?)),
         ("size of types", print_findings(structure::methods::too_many()?)),
         ("tidiness", print_findings(tidy::untidy()?)),
-        ("completeness of the documents", print_findings(documents::incomplete()?)),
+        ("manual", print_findings(documents::check_manual()?)),
         ("reference tables", print_findings(reference::stale()?)),
         ("compatibility page", compatibility::is_current()?),
     ])

@@ -121,6 +121,7 @@ fn archive(program: &Path, licences: &Path, release: &Release) -> Result<()> {
     std::fs::copy(program, directory.join("tenure"))?;
     std::fs::copy(licences, directory.join(components::LICENCES_FILE))?;
     copy_tracked(&["README.md", "CHANGELOG.md", "LICENSE", "docs", "cluster"], &directory)?;
+    crate::site::build(&directory)?;
     copy_tracked(&["deploy/ansible", "deploy/monitoring", "deploy/experiments"], &directory)?;
     copy_tracked(&["deploy/tenure*.service", "deploy/tenure*.timer", "deploy/tenure.sysusers"], &directory)?;
 

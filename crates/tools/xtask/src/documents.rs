@@ -1,33 +1,65 @@
-//! Checks that the HTTP reference names every route, that the links of the documents lead somewhere, and
-//! that their prose is wrapped.
+//! Checks that the manual stays short, that links to it and within it lead somewhere, and that its prose is
+//! wrapped.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, Result};
 
-use crate::run::root;
+use crate::run::{repository_files, root};
 
-const ROUTER: &str = "crates/protocols/http/src/router.rs";
-const ROUTES_PAGE: &str = "docs/http-api.md";
+/// Maximum number of words that are written by hand below `docs`. A longer manual is not read.
+const MANUAL_WORDS_MAX: usize = 45_000;
+
+/// The places in the manual that messages, metrics, config files and units of released builds name. Those of
+/// alerts are checked with their rules.
+const RELEASED_LINKS: &str = "\
+    access.md#the-role-backup ansible.md backups.md console.md containers.md direct-bot.md drills.md \
+    exchange-port.md exchanges.md#api-keys exchanges.md#routes-to-the-exchange experiments.md \
+    going-live.md#leave-again install.md#data-on-a-disk-of-its-own lease-exec.md logs-and-traces.md monitoring.md \
+    notifications.md operations.md#a-disk-is-full operations.md#memory-is-low positions.md#restored-orders \
+    problems.md#can-an-account-trade protection.md#a-renamed-strategy reasons.md reconciliation.md \
+    redis-compatibility.md#commands redis.md#redlock redis.md#refused-writes safeguards.md \
+    service-levels.md#stops-of-trading settings.md setup-folder.md#the-folder-is-lost simulated-exchange.md tls.md \
+    trading.md upgrading.md";
 
 const PROSE_COLUMNS_MAX: usize = 100;
 
 /// Maximum width of a comment in Rust: that of the code.
 const COMMENT_COLUMNS_MAX: usize = 110;
 
-/// Pages that a program writes. Other pages have such parts between two markers.
-const GENERATED_PAGES: [&str; 2] = ["docs/commands.md", "docs/redis-compatibility.md"];
+/// The words with which a page says that a program writes it, or its parts between two markers.
+const GENERATED: &str = "*This page is generated";
 
-/// Returns the routes that their page lacks.
-pub(crate) fn incomplete() -> Result<Vec<String>> {
-    let router = read(ROUTER)?;
-    let routes = routes(&router);
-    ensure!(!routes.is_empty(), "{ROUTER} has no route; correct {}", file!());
+/// Returns what is wrong with the manual as a whole: its length, or a released link that it no longer serves.
+pub(crate) fn check_manual() -> Result<Vec<String>> {
+    let mut findings = Vec::new();
+    for link in RELEASED_LINKS.split(' ').filter(|link| !leads_somewhere(&root().join("docs"), link)) {
+        findings.push(format!("released builds name docs/{link}; keep it, or add it to reference/moved.rs"));
+    }
 
-    let page = read(ROUTES_PAGE)?;
-    let missing = routes.into_iter().filter(|route| !mentions(&page, route));
-    Ok(missing.map(|route| format!("{ROUTES_PAGE}: the route {route} of {ROUTER} is missing")).collect())
+    let files = repository_files()?;
+    let pages = files.iter().filter(|(name, _)| name.starts_with("docs/") && name.ends_with(".md"));
+    let lines = pages.flat_map(|(_, text)| lines_by_hand(text));
+    let words: usize = lines.map(|(_, line)| line.split_whitespace().count()).sum();
+
+    println!("the manual has {words} words by hand");
+    if words > MANUAL_WORDS_MAX {
+        findings.push(format!(
+            "docs exceeds the limit of {MANUAL_WORDS_MAX} words; move a topic to the reference"
+        ));
+    }
+    Ok(findings)
+}
+
+/// Returns the lines of a page that no program writes, with their numbers.
+fn lines_by_hand(text: &str) -> impl Iterator<Item = (usize, &str)> {
+    let is_all_generated = text.contains(GENERATED) && !text.contains("<!-- begin");
+    let mut is_between_markers = false;
+    (1..).zip(text.lines()).filter(move |(_, line)| {
+        is_between_markers =
+            line.starts_with("<!-- begin") || (is_between_markers && !line.starts_with("<!-- end"));
+        !is_all_generated && !is_between_markers
+    })
 }
 
 /// Reads a file of the repository.
@@ -35,34 +67,19 @@ pub(crate) fn read(name: &str) -> Result<String> {
     std::fs::read_to_string(root().join(name)).with_context(|| name.to_owned())
 }
 
-/// Returns the paths in the calls of `.route`, without those of the file's tests.
-fn routes(source: &str) -> BTreeSet<&str> {
-    let source = source.split("#[cfg(test)]").next().unwrap_or_default();
-    source.split(".route(\"").skip(1).filter_map(|rest| rest.split('"').next()).collect()
-}
-
-/// Whether a page has a route, and not only a longer one that begins with it.
-fn mentions(page: &str, route: &str) -> bool {
-    let is_part = |character: char| character.is_alphanumeric() || matches!(character, '_' | '/');
-    page.match_indices(route).any(|(at, _)| !page[at + route.len()..].starts_with(is_part))
-}
-
 /// Returns the links of a document that lead nowhere.
 pub(crate) fn broken_links(name: &str, text: &str) -> Vec<String> {
-    let directory = root().join(name).parent().map(Path::to_owned).unwrap_or_default();
+    let page = root().join(name);
+    let directory = page.parent().unwrap_or(&page);
     let targets = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
-    let local = targets.filter(|target| !target.contains("://") && !target.contains(' '));
 
     let mut findings = Vec::new();
-    for target in local {
+    for target in targets.filter(|target| !target.contains("://") && !target.contains(' ')) {
         // A link without a file leads to a heading of the same document.
-        let (file, anchor) = target.split_once('#').unwrap_or((target, ""));
-        let path = if file.is_empty() { root().join(name) } else { directory.join(file) };
-
-        let exists = if anchor.is_empty() {
-            path.exists()
+        let exists = if target.starts_with('#') {
+            leads_somewhere(&root(), &format!("{name}{target}"))
         } else {
-            std::fs::read_to_string(path).is_ok_and(|page| anchors(&page).any(|found| found == anchor))
+            leads_somewhere(directory, target)
         };
         if !exists {
             findings.push(format!("{name}: the link to {target} leads nowhere"));
@@ -71,24 +88,34 @@ pub(crate) fn broken_links(name: &str, text: &str) -> Vec<String> {
     findings
 }
 
+/// Returns the paths below `docs` that a source names in a message or a comment, and that lead nowhere.
+pub(crate) fn broken_mentions(name: &str, text: &str) -> Vec<String> {
+    let is_part = |letter: char| letter.is_alphanumeric() || "-_./#".contains(letter);
+    let paths = text.split("docs/").skip(1).filter_map(|rest| rest.split(|letter| !is_part(letter)).next());
+
+    // A full stop at the end belongs to the sentence.
+    let pages = paths.map(|path| path.trim_end_matches('.')).filter(|path| path.contains(".md"));
+    let broken = pages.filter(|page| !leads_somewhere(&root().join("docs"), page));
+    broken.map(|page| format!("{name}: docs/{page} leads nowhere")).collect()
+}
+
+/// Whether a file exists below a directory, and has the heading that follows a `#`.
+fn leads_somewhere(directory: &Path, target: &str) -> bool {
+    let Some((file, anchor)) = target.split_once('#') else { return directory.join(target).exists() };
+    std::fs::read_to_string(directory.join(file))
+        .is_ok_and(|page| anchors(&page).any(|found| found == anchor))
+}
+
 /// Returns the lines of prose that are too long, and could be wrapped.
 pub(crate) fn unwrapped(name: &str, text: &str) -> Vec<String> {
-    if GENERATED_PAGES.contains(&name) {
-        return Vec::new();
-    }
-
     let mut findings = Vec::new();
     let mut is_code = false;
-    let mut is_generated = false;
-    for (number, line) in (1..).zip(text.lines()) {
+    for (number, line) in lines_by_hand(text) {
         is_code ^= line.trim_start().starts_with("```");
-        is_generated = line.starts_with("<!-- begin") || (is_generated && !line.starts_with("<!-- end"));
 
         // Indented code, tables, headings and HTML cannot be wrapped.
-        let is_prose = !is_code
-            && !is_generated
-            && !line.starts_with("    ")
-            && !line.trim_start().starts_with(['|', '#', '<']);
+        let is_prose =
+            !is_code && !line.starts_with("    ") && !line.trim_start().starts_with(['|', '#', '<']);
         if is_prose && line.chars().count() > PROSE_COLUMNS_MAX && can_be_wrapped(line) {
             findings.push(format!("{name}:{number}: wrap this line at {PROSE_COLUMNS_MAX} columns"));
         }
@@ -137,15 +164,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn routes_of_tests_are_left_out() {
-        let source = ".route(\"/livez\", get(live))\n#[cfg(test)]\n.route(\"/test\", get(live))";
-        assert_eq!(routes(source), BTreeSet::from(["/livez"]));
+    fn mention_of_missing_heading_is_found() {
+        assert_eq!(broken_mentions("a.rs", "see docs/redis.md#redlock.").len(), 0);
+        assert_eq!(broken_mentions("a.rs", "see docs/redis.md#gone, docs/gone.md").len(), 2);
     }
 
     #[test]
-    fn longer_route_is_not_the_route() {
-        assert!(mentions("curl 127.0.0.1:7180/api/v1/orders?limit=1", "/api/v1/orders"));
-        assert!(!mentions("GET /api/v1/orders/watch", "/api/v1/orders"));
+    fn generated_text_is_not_by_hand() {
+        let page = format!("{GENERATED}.*\n<!-- begin a -->\nrow\n<!-- end a -->\nend");
+        assert_eq!(Vec::from_iter(lines_by_hand(&page).map(|(number, _)| number)), [1, 4, 5]);
+        assert_eq!(lines_by_hand(&format!("{GENERATED}.*\nrow")).count(), 0);
     }
 
     #[test]

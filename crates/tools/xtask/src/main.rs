@@ -29,6 +29,7 @@ mod rules;
 mod run;
 mod runner;
 mod sim;
+mod site;
 mod structure;
 mod suites;
 mod test;
@@ -74,6 +75,7 @@ fn dispatch(task: Task) -> Result<bool> {
         Task::Clients => on_request::clients(),
         Task::Compatibility => compatibility::fix(),
         Task::Reference => reference::fix(),
+        Task::Site => site::site(),
         Task::Suites { suite: None } => suites::all(),
         Task::Suites { suite: Some(Suite::RedisPy) } => suites::redis_py(),
         Task::Suites { suite: Some(Suite::Tcl) } => suites::tcl(),

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
-use crate::documents::{broken_links, unwrapped, unwrapped_comments};
+use crate::documents::{broken_links, broken_mentions, unwrapped, unwrapped_comments};
 use crate::run::{crate_directories, repository_files, root};
 use crate::wording::unclear;
 
@@ -59,6 +59,9 @@ fn look(name: &str, text: &str) -> Vec<String> {
     if name.ends_with(".md") {
         findings.extend(broken_links(name, text));
         findings.extend(unwrapped(name, text));
+    } else if !name.starts_with("tests/fixtures/") {
+        let without_tests = text.split("#[cfg(test)]\nmod tests").next().unwrap_or_default();
+        findings.extend(broken_mentions(name, without_tests));
     }
     findings
 }

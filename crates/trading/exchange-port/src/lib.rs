@@ -52,6 +52,8 @@ mod query;
 mod refusal;
 mod relay;
 mod routes;
+#[cfg(test)]
+mod routes_page;
 mod rules;
 mod server;
 mod socket;

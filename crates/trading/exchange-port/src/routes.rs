@@ -277,30 +277,4 @@ mod tests {
             assert!(refusal(method, path).unwrap().contains(reason), "{method} {path}");
         }
     }
-
-    /// Each path, WebSocket method and parameter in the tables of routes must appear in the manual of its
-    /// market.
-    #[test]
-    fn manual_lists_every_route() {
-        let spot_manual = include_str!("../../../../docs/exchange-port.md");
-        let futures_manual = include_str!("../../../../docs/exchange-port-futures.md");
-        for (dialect, manual, prefix) in
-            [(&spot::DIALECT, spot_manual, "/api/v3/"), (&usdm::DIALECT, futures_manual, "/fapi/v1/")]
-        {
-            for Route(_, path, method, _, parameters) in dialect.routes {
-                // For the many parameters of OCO lists the manual refers to Binance.
-                let parameters =
-                    if path.contains("List") || path.ends_with("/oco") { &[] } else { *parameters };
-                let names = [&path.trim_start_matches(prefix), method];
-                let names = names.into_iter().chain(parameters.iter().copied().flatten());
-                for name in names.filter(|name| !name.is_empty()) {
-                    assert!(
-                        manual.contains(&format!("{name}`")),
-                        "the manual of {} lacks {name}",
-                        dialect.name
-                    );
-                }
-            }
-        }
-    }
 }

@@ -8,6 +8,8 @@
 #[cfg(test)]
 mod console_types;
 mod operation;
+#[cfg(test)]
+mod page;
 mod schemas;
 
 use serde_json::{Value, json};

@@ -25,11 +25,10 @@ const TABLE: &str = "crates/protocols/redis/src/command/table.rs";
 const COMMANDS_MIN: usize = 60;
 
 const TOP: &str = "\
+*This page is generated from the command table of the nodes, and from the last run of `cargo xtask clients`.*
+
 **Use the three nodes as one endpoint, not as three Redlock masters.** They hold the same keys, so a Redlock client with all of
 them as masters never gets its majority. Give it one address, or several for the same server.
-
-`cargo xtask compatibility` writes this page from the command table of the nodes and from the results of the last run of
-`cargo xtask clients`.
 ";
 
 const CLIENTS: &str = "

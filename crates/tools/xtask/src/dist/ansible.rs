@@ -14,8 +14,6 @@ use super::site::{NODES, Site};
 use crate::libraries;
 use crate::run::{quietly, root, target};
 
-const PAGE: &str = "docs/ansible.md";
-
 /// Options under which Ansible prints the most.
 const TALKATIVE: &str = "--diff -vvv";
 
@@ -34,7 +32,7 @@ pub(super) fn test(site: &Site) -> Result<()> {
 /// Runs the section "Install", whose last command is the playbook. Check mode and a second run must change
 /// nothing.
 fn install(site: &Site) -> Result<()> {
-    let steps = manual::steps(PAGE, "## Install")?;
+    let steps = manual::steps(manual::INSTALL, "## With Ansible")?;
     let (playbook, preparations) = steps.split_last().context("the page has no command")?;
     for step in preparations {
         site.desk.run(&step.command)?;
@@ -65,7 +63,7 @@ fn install(site: &Site) -> Result<()> {
 /// Runs the section "Upgrade". It must not begin while a node is down, must restart the leader last, and must
 /// leave the bot running with its lease.
 fn upgrade(site: &Site) -> Result<()> {
-    let playbook = &manual::steps(PAGE, "## Upgrade")?[0].command;
+    let playbook = &manual::steps("docs/upgrading.md", "## With Ansible")?[0].command;
     let machines = Vec::from_iter(site.machines());
 
     // The next release is the same package with a higher version.

@@ -9,13 +9,10 @@ use anyhow::{Result, ensure};
 
 use super::evidence::ROLE;
 use super::machine::{self, Machine};
-use super::manual::{self, INSTALL, Step};
+use super::manual::{self, INSTALL, SECURITY, Step};
 use super::site::{NODES, Site};
 
 const BACKUPS: &str = "docs/backups.md";
-const TLS: &str = "docs/tls.md";
-const ACCESS: &str = "docs/access.md";
-const DRILLS: &str = "docs/drills.md";
 const OPERATIONS: &str = "docs/operations.md";
 
 const SHARE: &str = "## On a network share";
@@ -40,7 +37,7 @@ pub(super) fn test(package: &Path) -> Result<()> {
     let cluster = Cluster {
         desk: &site.desk,
         nodes: NODES.into_iter().map(|name| site.machine(name)).collect::<Result<_>>()?,
-        shell: manual::blocks(OPERATIONS, "# Operations", "sh")?.concat(),
+        shell: manual::blocks(OPERATIONS, "# Operate a cluster", "sh")?.concat(),
     };
 
     cluster.install(&site.package)?;
@@ -64,7 +61,7 @@ impl Cluster<'_> {
     /// Runs the commands of "Create the certificates" and "Without set-up". The example files already have
     /// the right addresses.
     fn install(&self, package: &str) -> Result<()> {
-        let certify = manual::blocks(TLS, "## Create the certificates", "sh")?.concat();
+        let certify = manual::blocks(SECURITY, "## Create the certificates", "sh")?.concat();
         let install = manual::blocks(INSTALL, "## Without set-up", "sh")?.concat();
         self.desk.run(&format!(
             "apt install ./{package}
@@ -131,7 +128,7 @@ impl Cluster<'_> {
         let served =
             format!("openssl s_client -connect 10.0.0.1:7101 < /dev/null 2> /dev/null | {fingerprint}");
         let old = self.on_desk(&served)?;
-        self.on_desk(&manual::blocks(TLS, "## Renew certificates", "sh")?.concat())?;
+        self.on_desk(&manual::blocks(SECURITY, "## Renew certificates", "sh")?.concat())?;
         let new = self.on_desk(&format!("{fingerprint} -in authority/node1/node.crt"))?;
         ensure!(new != old, "the certificate was not renewed: {new}");
         self.desk_waits(&served, &new)
@@ -154,7 +151,7 @@ impl Cluster<'_> {
     /// Runs the commands of "Enforce permissions" in one shell, and keeps the admin's token in `admin.token`.
     /// Then a lease must need a login, and the bot's token must work only for its prefix.
     fn enforce_permissions(&self) -> Result<()> {
-        let steps = manual::steps(ACCESS, "## Enforce permissions")?;
+        let steps = manual::steps(SECURITY, "## Enforce permissions")?;
         let commands: Vec<String> = steps.into_iter().map(|step| step.command).collect();
         let keep = "printf %s \"$TENURE_TOKEN\" > admin.token";
         let printed = self.on_desk(&format!("{}\n{keep}", commands.join("\n")))?;
@@ -170,7 +167,7 @@ impl Cluster<'_> {
         ensure!(printed.contains("none of the user's lease prefixes"), "{printed}");
 
         // The way back for an operator who has lost every token.
-        let commands = manual::blocks(ACCESS, "## Enforce permissions", "sh")?.concat();
+        let commands = manual::blocks(SECURITY, "## Enforce permissions", "sh")?.concat();
         let token = self.nodes[1].run(&format!("{}{commands}", self.shell))?;
         self.on_desk(&format!("export TENURE_TOKEN={}\ntenure user list", token.trim())).map(drop)
     }
@@ -196,7 +193,7 @@ impl Cluster<'_> {
 
     /// Runs the commands of "Monthly timer" on the second machine, which has the access token for backups.
     fn drill(&self) -> Result<()> {
-        self.nodes[1].run(&manual::blocks(DRILLS, "## Monthly timer", "sh")?.concat())?;
+        self.nodes[1].run(&manual::blocks(BACKUPS, "## Rehearse", "sh")?.concat())?;
         self.nodes[1].expect("systemctl is-active tenure-drill.timer", "active")?;
         let recorded = self.as_admin("tenure audit list --action 'drill restore'")?;
         ensure!(recorded.contains("passed"), "{recorded}");
@@ -232,7 +229,7 @@ impl Cluster<'_> {
         self.nodes[0].run("systemctl stop tenure")?;
         self.nodes[1].run("systemctl stop tenure")?;
         self.nodes[2].wait(ROLE, "waiting for a quorum, term N")?;
-        let socket = manual::blocks(TLS, "## All certificates have expired", "sh")?.concat();
+        let socket = manual::blocks(SECURITY, "## All certificates have expired", "sh")?.concat();
         let printed = self.nodes[2].run(&format!("{} || true", socket.trim()))?;
         ensure!(printed.contains("node3"), "{printed}");
         println!("ok: a node without a quorum shows that it waits for one");

@@ -29,6 +29,7 @@ pub(super) fn package(program: &Path, licences: &Path, release: &Release) -> Res
     // debhelper expects its files in `debian`, at the top of a source tree.
     let source = stage.join("tenure");
     copy_tracked(&["README.md", "CHANGELOG.md", "docs", "cluster", "deploy"], &source)?;
+    crate::site::build(&source)?;
     let rules = std::fs::rename(source.join("deploy/debian"), source.join("debian"));
     rules.context("deploy/debian is not committed")?;
     std::fs::copy(program, source.join("tenure"))?;

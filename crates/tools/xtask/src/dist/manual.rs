@@ -6,7 +6,7 @@ use crate::run::root;
 
 pub(super) const INSTALL: &str = "docs/install.md";
 
-pub(super) const SETUP_FOLDER: &str = "docs/setup-folder.md";
+pub(super) const SECURITY: &str = "docs/security.md";
 
 /// Command with the beginning of the output that the page shows, up to the first `…`.
 #[derive(Clone, Debug, PartialEq)]

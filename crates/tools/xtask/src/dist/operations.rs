@@ -5,7 +5,7 @@ use anyhow::{Context, Result, ensure};
 
 use super::evidence::{self, AUTHORITY, BACKUP_SETTINGS, BACKUPS, TENURE};
 use super::machine::eventually;
-use super::manual::{self, INSTALL, SETUP_FOLDER};
+use super::manual::{self, INSTALL, SECURITY};
 use super::site::{NODES, Site};
 
 const MAIN_PID: &str = "systemctl show --property=MainPID --value tenure";
@@ -194,7 +194,7 @@ fn expect_working(site: &Site) -> Result<()> {
 /// Runs the commands of a section about the set-up folder. Some are refused until a node has loaded its
 /// files, or the old tokens are idle.
 fn follow_with_retries(site: &Site, heading: &str) -> Result<()> {
-    for mut step in manual::steps_for_all_nodes(SETUP_FOLDER, heading)? {
+    for mut step in manual::steps_for_all_nodes(SECURITY, heading)? {
         // The default is over an hour. The only machine that pulls backups has its new folder.
         step.command = step.command.replace(" --finish", " --finish --idle 10s");
         eventually(|| site.follow(&step))?;

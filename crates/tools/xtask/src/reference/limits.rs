@@ -1,5 +1,5 @@
-//! The tables of `docs/limits.md`: the constants of the `limits.rs` files that a user can meet, with their
-//! doc comments.
+//! The tables of `docs/limits.md` and `docs/intervals.md`: the constants of the `limits.rs` files that a user
+//! can meet, with their doc comments.
 
 use anyhow::{Context, Result};
 use syn::{Item, Type};
@@ -88,10 +88,76 @@ const TABLES: [(&str, &str, &str); 13] = [
     ),
 ];
 
-/// Returns the generated tables, each under the name of its marker in the page.
+/// The same for the intervals and timeouts.
+const INTERVALS: [(&str, &str, &str); 9] = [
+    ("failover", "consensus", "TICK_IDLE TICK_LEASES WALL_CLOCK_CHECK_INTERVAL CHECKPOINT_INTERVAL"),
+    (
+        "accounts",
+        "controller",
+        "OPENING_GRACE COMPARE_INTERVAL COMPARE_INTERVAL_POLLING EVENT_TIMEOUT POLL_INTERVAL \
+         POLL_LOAD_PERCENT STOP_POLL_INTERVAL STOP_POLL_LOAD_PERCENT SUBSCRIBE_PAUSE_MAX SYMBOL_READS_MAX \
+         SWEEP_PAUSE RULES_INTERVAL RULES_INTERVAL_IN_DOUBT PRICE_INTERVAL WALLET_HISTORY_AGE_MAX \
+         WALLET_HISTORY_AGE_MAX_ADJUSTED WALLET_INTERVAL WALLET_TIMEOUT INCOME_INTERVAL SETTINGS_INTERVAL \
+         VERIFY_INTERVAL_MS UNREADABLE_ATTEMPTS",
+    ),
+    (
+        "orders",
+        "controller",
+        "LATE_ORDERS_MAX LATE_ORDERS_PAUSE ASK_INTERVAL_MAX CANCEL_INTERVAL CANCEL_INTERVAL_MAX \
+         MASS_CANCELS_MAX FLATTEN_ROUND_PAUSE LIFTED_TIME_MAX STAND_IN_DELAY TEST_ORDER_INTERVAL \
+         TEST_ORDERS",
+    ),
+    (
+        "routes",
+        "controller",
+        "PROBE_INTERVAL PROBE_INTERVAL_LOST PROBE_INTERVAL_BLOCKED PROBE_FAILURES_MAX GIVE_WAY_AFTER \
+         SLOW_ROUND_TRIP ROUND_TRIP_MAX KEY_INTERVAL KEY_INTERVAL_REFUSED STANDBY_ACCOUNTS_MAX",
+    ),
+    (
+        "weight",
+        "controller",
+        "WEIGHT_TAKE_OVER_PERCENT WEIGHT_URGENT_PERCENT WEIGHT_ROUTINE_PERCENT WEIGHT_COMPARISON_PERCENT \
+         WEIGHT_BOT_HOLDINGS_PERCENT WEIGHT_RELAYED_PERCENT WEIGHT_BACKGROUND_PERCENT \
+         WEIGHT_SWEEP_PERCENT WEIGHT_AT_ONCE_PERCENT WEIGHT_OF_STRATEGY_PERCENT_MIN \
+         COMPARISON_LOAD_PERCENT VERIFICATION_LOAD_PERCENT",
+    ),
+    (
+        "bots",
+        "lease-exec",
+        "PAUSE_AFTER_TEMPORARY_ERROR BUSY_GAP_MAX CHECKS_PER_TIMEOUT CUT_OFF_MAX STANDBY_REACH_MIN \
+         GIVE_WAY_COOLDOWN QUIET_WAIT_MAX HAND_OVER_STOP_MAX UNREAD_CLOSE_MAX",
+    ),
+    ("state files", "state-file", "FILES_BYTES_MAX BLOCK_BYTES POLL_INTERVAL CLOSE_WAIT LOCKED_QUIET"),
+    (
+        "problems",
+        "diagnosis",
+        "LAG_MAX DISK_WARNING_DAYS DISK_DAYS_MAX DISK_OUTLIER_DAYS DISK_DAYS_MIN CRASH_QUIET_TIME \
+         FAILURE_QUIET_TIME BACKUP_AGE_MS_MAX SCHEDULED_BACKUP_AGE_MS_MAX DRILL_AGE_MS_MAX \
+         SHORT_TOKEN_LIFE_MS_MAX TOKEN_WARNING_MS TOKEN_IDLE_MS_MAX",
+    ),
+    (
+        "notifications",
+        "notify",
+        "LOST_STOP_DELAY OUTAGE_DELAY FAULT_DELAY MINOR_DELAY PLANNED_STOP_DELAY UNFINISHED_DELAY \
+         END_DELAY FLAPPING_REPEATS FLAPPING_END_DELAY CHANGE_DELAY REPEAT_INTERVAL SUBJECTS_MAX \
+         ENDED_INCIDENTS_MAX REQUEST_TIMEOUT MESSAGE_INTERVAL SLOW_MESSAGE_INTERVAL RETRY_PAUSE_MIN \
+         RETRY_PAUSE_MAX GONE_PAUSE_MIN GONE_PAUSE_MAX LATE_ATTEMPT_PAUSE RETRY_AFTER_MAX \
+         HEARTBEAT_INTERVAL",
+    ),
+];
+
 pub(super) fn blocks() -> Result<Vec<Block>> {
+    tables(&TABLES)
+}
+
+pub(super) fn intervals() -> Result<Vec<Block>> {
+    tables(&INTERVALS)
+}
+
+/// Returns the generated tables, each under the name of its marker in the page.
+fn tables(listed: &[(&str, &str, &str)]) -> Result<Vec<Block>> {
     let mut blocks = Vec::new();
-    for (marker, crate_name, names) in TABLES {
+    for &(marker, crate_name, names) in listed {
         let rows =
             rows(&limits_of(crate_name)?, names).context(concat!("a limit that ", file!(), " lists"))?;
         blocks.push(Block {
@@ -149,6 +215,8 @@ fn shown_value(source: &Source, name: &str) -> Result<String> {
         time(value)
     } else if has_unit("BYTES") {
         size(value)
+    } else if has_unit("PERCENT") {
+        (value, "%")
     } else if has_unit("BPS") {
         (value, "basis points")
     } else {

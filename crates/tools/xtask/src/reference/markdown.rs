@@ -54,7 +54,7 @@ pub(super) fn code_list(names: impl IntoIterator<Item = impl AsRef<str>>) -> Str
     spans.join(", ")
 }
 
-/// Turns each path such as `docs/tls.md#renew-certificates` into a link that shows the heading.
+/// Turns each path such as `docs/redis.md#redlock` into a link that shows the heading.
 ///
 /// Comments and help texts name a page by its path, because a relative link would lead nowhere in rustdoc or
 /// in a scrape.

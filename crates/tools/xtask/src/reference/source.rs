@@ -124,27 +124,21 @@ pub(super) fn doc(attributes: &[Attribute]) -> String {
     lines.join("\n")
 }
 
-/// The doc comment of a reason or a problem: its meaning, then the list items `* Severity: …` (optional) and
-/// `* Next: …`.
+/// The doc comment of a reason: its meaning, then the list item `* Next: …`.
 pub(super) struct CodeDoc {
     pub meaning: String,
-    pub severity: Option<String>,
     pub next: String,
 }
 
 impl CodeDoc {
     /// Splits a doc comment into its parts. Fails if it lacks `* Next: …`, or has another list item.
     pub(super) fn parse(doc: &str) -> Result<Self> {
-        let (rest, next) =
+        let (meaning, next) =
             doc.split_once("\n* Next: ").context("the doc comment needs a meaning and `* Next: …`")?;
-        let (meaning, severity) = match rest.split_once("\n* Severity: ") {
-            Some((meaning, severity)) => (meaning, Some(severity.to_owned())),
-            None => (rest, None),
-        };
         if meaning.contains("\n* ") || next.contains("\n* ") {
-            bail!("the doc comment can list only `* Severity: …` and `* Next: …`, in this order");
+            bail!("the doc comment can list only `* Next: …`");
         }
-        Ok(Self { meaning: meaning.to_owned(), severity, next: next.to_owned() })
+        Ok(Self { meaning: meaning.to_owned(), next: next.to_owned() })
     }
 }
 
