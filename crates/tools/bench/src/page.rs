@@ -17,9 +17,6 @@ const BUILD: &str = "TENURE_BUILD";
 pub(crate) const MAIN: &str = "docs/benchmarks.md";
 pub(crate) const LOADS: &str = "docs/benchmarks-loads.md";
 
-/// The page with the figures of faults and of daily operation.
-pub(crate) const OPERATION: &str = "docs/benchmarks-operation.md";
-
 /// Returns the name of the measured build. The page takes no figures of a build without a name.
 pub(crate) fn build(is_for_page: bool) -> Result<String> {
     let build = std::env::var(BUILD).ok();
@@ -83,9 +80,9 @@ mod tests {
 
     #[test]
     fn pages_have_every_section() {
-        let main = ["summary", "order", "steady", "volume"].map(|section| (MAIN, section));
-        let full = ["loads", "order", "steady"].map(|section| (LOADS, section));
-        for (page, section) in main.into_iter().chain(full).chain([(OPERATION, "take-over")]) {
+        let main = ["summary", "order", "steady"].map(|section| (MAIN, section));
+        let full = ["loads", "order", "steady", "take-over"].map(|section| (LOADS, section));
+        for (page, section) in main.into_iter().chain(full) {
             let text = std::fs::read_to_string(path(page)).unwrap();
             replace(&text, section, "").unwrap();
         }

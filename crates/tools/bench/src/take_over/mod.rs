@@ -42,7 +42,7 @@ pub(crate) struct Settings {
     /// Use a tenth of the orders and trades, to test the benchmark itself.
     #[arg(long)]
     trial: bool,
-    /// Write the figures into docs/benchmarks-operation.md.
+    /// Write the figures into docs/benchmarks-loads.md.
     #[arg(long, conflicts_with_all = ["scenarios", "trial"])]
     page: bool,
     /// Directory for the data and the logs of the nodes. Those of a failed scenario are kept.
@@ -103,7 +103,7 @@ async fn run_stages(settings: Settings) -> Result<()> {
     }
 
     if settings.page {
-        page::write(page::OPERATION, "take-over", &table)?;
+        page::write(page::LOADS, "take-over", &table)?;
     }
     ensure!(failures == 0, "{failures} of the scenarios failed or missed a goal");
     println!("\nIn each scenario the log equals the ledger, and no order was sent twice.");

@@ -33,9 +33,9 @@ struct Build {
     restart_s: Vec<f64>,
 }
 
-/// Sends `orders` to a desk of this build and to one of `other`. Returns the table of their figures with the
+/// Sends `orders` to a desk of this build and to one of `other`. Prints the table of their figures with the
 /// ratios. Prints each figure at once, so that a later failure does not cost it.
-pub(super) async fn compare(other: PathBuf, orders: u64, data: &Path) -> Result<String> {
+pub(super) async fn compare(other: PathBuf, orders: u64, data: &Path) -> Result<()> {
     let mut builds = [
         Build::start("this build", suite::binary(), data).await?,
         Build::start("other build", other, data).await?,
@@ -71,7 +71,7 @@ pub(super) async fn compare(other: PathBuf, orders: u64, data: &Path) -> Result<
         load.check_complete(&desk, orders).await.context(name)?;
         desk.discard().await?;
     }
-    Ok(table)
+    Ok(())
 }
 
 impl Build {

@@ -53,9 +53,6 @@ pub(crate) struct Settings {
     /// Profile of that build, for the report.
     #[arg(long, value_name = "TEXT", default_value = "another build", requires = "other")]
     other_build: String,
-    /// Write the figures of both builds into docs/benchmarks.md.
-    #[arg(long, requires = "other")]
-    page: bool,
     /// Directory for the data and the logs of the nodes. Those of a failed run are kept.
     #[arg(long, env = "TENURE_BENCH_DATA")]
     data: PathBuf,
@@ -64,17 +61,13 @@ pub(crate) struct Settings {
 /// Runs the benchmark and prints its figures. Fails if a figure misses its goal.
 #[tokio::main(flavor = "current_thread")]
 pub(crate) async fn run(settings: Settings) -> Result<()> {
-    let Settings { orders, other, other_build, page: is_for_page, data } = settings;
+    let Settings { orders, other, other_build, data } = settings;
     scratch::prepare(&data)?;
-    let run = page::run_line(is_for_page, other.as_deref(), &other_build, &data)?;
+    let run = page::run_line(false, other.as_deref(), &other_build, &data)?;
     println!("{run}\n");
 
     let Some(other) = other else { return suite::unless_stopped(measure(orders, &data)).await };
-    suite::unless_stopped(async {
-        let table = builds::compare(other, orders, &data).await?;
-        if is_for_page { page::write(page::MAIN, "volume", &format!("{run}\n\n{table}")) } else { Ok(()) }
-    })
-    .await
+    suite::unless_stopped(builds::compare(other, orders, &data)).await
 }
 
 async fn measure(orders: u64, data: &Path) -> Result<()> {
