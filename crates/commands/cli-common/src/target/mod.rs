@@ -291,7 +291,10 @@ impl Target {
             "LOGIN_REQUIRED" => {
                 format!("check the login in `tenure context show {name}`, or pass --token-file")
             }
-            "UNREACHABLE" => format!("check that the nodes are running, and `tenure context show {name}`"),
+            "UNREACHABLE" => format!(
+                "check that the nodes are running, and `tenure context show {name}`; `tenure explain \
+                 no_quorum` has the steps for a cluster that is down"
+            ),
             _ => return failure,
         };
         Failure { next, ..failure }
