@@ -1,7 +1,7 @@
 //! Classes of orders, and the table that says which control applies to which class.
 //!
 //! A control must never trap a trader in a position. So every control asks this table, and none has an
-//! exception of its own. A test compares the table with the one in `docs/risk.md`.
+//! exception of its own. A test compares the table with the one in `docs/desk.md`.
 
 use planted::Bug;
 
@@ -247,13 +247,13 @@ mod tests {
 
     #[test]
     fn manual_shows_the_same_table() {
-        let manual = include_str!("../../../../../docs/risk.md");
+        let manual = include_str!("../../../../../docs/desk.md");
         let row = |control: Control| {
             let [entry, exit, stop] = control.effects();
             format!("| {control} | {entry} | {exit} | {stop} |\n")
         };
 
         let table = Control::ALL.map(row).concat();
-        assert!(manual.contains(&table), "docs/risk.md must have these rows:\n{table}");
+        assert!(manual.contains(&table), "docs/desk.md must have these rows:\n{table}");
     }
 }
