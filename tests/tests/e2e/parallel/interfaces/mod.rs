@@ -7,4 +7,5 @@ mod http_api;
 mod monitoring;
 mod people;
 mod python;
+mod readme;
 pub(crate) mod recorded_replies;
