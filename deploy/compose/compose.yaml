@@ -1,4 +1,4 @@
-# Three nodes with TLS on one machine (docs/containers.md). The first start, in this directory:
+# Three nodes with TLS on one machine (docs/install.md#in-containers). The first start, in this directory:
 #
 #     docker compose run --rm setup
 #     docker compose up --detach --wait

@@ -1,4 +1,4 @@
-# Three nodes with TLS, for Kubernetes 1.31 or later. Create the namespace and the Secret `tenure` first: docs/containers.md.
+# Three nodes with TLS, for Kubernetes 1.31 or later. Create the namespace and the Secret `tenure` first: see README.md here.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 

@@ -35,13 +35,15 @@ ORDERS_A_TURN = 10
 
 # Runs before the grid. It prints the time of the first request under the lease, and hangs on SIGUSR1.
 PROBE = """
-import signal, time, tenure
+import signal, sys, time, tenure
+print = lambda *_: None  # The output has only the time of the first read.
 signal.signal(signal.SIGUSR1, lambda *_: time.sleep(3600))
 read = tenure.State.get
 
 def first_read(*arguments):
     tenure.State.get = read
-    print(time.monotonic(), flush=True)
+    sys.stdout.write(f"{time.monotonic()}\\n")
+    sys.stdout.flush()
     return read(*arguments)
 
 tenure.State.get = first_read

@@ -93,7 +93,8 @@ def test_tutorial_grid_continues(dev, desk):
         program = program.replace(setting, of_test)
 
     # Each copy makes one turn, and tells nothing to the next but its state.
-    program += "        break\n"
+    assert "lease.wait_lost(1)" in program
+    program = program.replace("lease.wait_lost(1)", "return")
     wanted = {("BUY", "LIMIT", "FILLED"), ("BUY", "LIMIT", "OPEN"), ("SELL", "STOP_LOSS", "OPEN"), ("SELL", "LIMIT_MAKER", "OPEN")}
     deadline = time.monotonic() + TIMEOUT
 

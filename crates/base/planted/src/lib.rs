@@ -164,7 +164,7 @@ bugs! {
     RevisionKept = "revision-kept",
     ;
 
-    // Risk rules, one for each section of docs/risk.md.
+    // The risk rules of docs/desk.md.
     /// `daily_loss_max` refuses exits too.
     LossLimitTrapsExit = "loss-limit-traps-exit",
     /// The price in a trusted bot's report counts for every account of the exchange.

@@ -84,7 +84,7 @@ pub(crate) fn renew(renew: &Renew) -> Result<Report> {
     let authorities = CertificateInfo::read(&folder.path(AUTHORITY).join(AUTHORITY_CERTIFICATE))?;
     if let Some(early) = authorities.first().filter(|authority| authority.ends_at < end) {
         let early = humantime::format_rfc3339_seconds(early.ends_at);
-        notes.push(format!("the CA expires earlier, at {early}; replace it before then: docs/tls.md"));
+        notes.push(format!("the CA expires earlier, at {early}; replace it before then: docs/security.md"));
     }
 
     let mut next =
@@ -199,7 +199,7 @@ fn new_authority(folder: &Folder, id: &str) -> Result<String> {
 /// Returns the CA with its key.
 pub(crate) fn load_authority(folder: &Folder) -> Result<Pair> {
     let directory = folder.path(AUTHORITY);
-    let next = "put the CA's files back, or replace the CA: docs/tls.md";
+    let next = "put the CA's files back, or replace the CA: docs/security.md";
     let Some(key) = folder.read(Path::new(AUTHORITY).join(AUTHORITY_KEY))? else {
         let message =
             format!("{} lacks {AUTHORITY_KEY}, so no certificate can be issued", directory.display());

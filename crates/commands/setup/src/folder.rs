@@ -67,7 +67,7 @@ impl Folder {
             let message =
                 format!("{} is not a set-up folder: it has no {}", directory.display(), settings::FILE);
             let next = "pass the folder that `tenure setup create` has written (`tenure setup rebuild` replaces a \
-                        lost one: docs/setup-folder.md#the-folder-is-lost)";
+                        lost one: docs/security.md#the-folder-is-lost)";
             Failure::new(Exit::NotFound, "NO_FOLDER", message, next)
         };
         if !directory.is_dir() {

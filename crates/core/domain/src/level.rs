@@ -141,7 +141,7 @@ pub const KEY_EVICTION: FeatureLevel = FeatureLevel(5);
 /// a running digest.
 pub const BOUNDED_HISTORY: FeatureLevel = FeatureLevel(5);
 
-/// From this level on, the rules of `docs/risk.md` hold: limits leave a way out, only the exchange loosens a
+/// From this level on, the rules of `docs/desk.md` hold: limits leave a way out, only the exchange loosens a
 /// limit, the books match the coins, and cancels can keep protective stops.
 pub const RISK_RULES: FeatureLevel = FeatureLevel(6);
 

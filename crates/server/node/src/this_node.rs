@@ -148,7 +148,8 @@ fn lost_history_note(files: u64) -> Option<v1::TradingNote> {
         what: format!(
             "history files that no peer sends: {files}; their orders and journal rows cannot be read"
         ),
-        next: "start a node that has them, or restore a backup; see docs/books.md#a-lost-history-file".into(),
+        next: "start a node that has them, or restore a backup; see docs/problems.md#history_incomplete"
+            .into(),
         account: None,
         subject: String::new(),
     })

@@ -1,4 +1,4 @@
-//! Checker of the risk rules in `docs/risk.md`. It drives `domain::State` alone, without Raft, sockets or a
+//! Checker of the risk rules in `docs/desk.md`. It drives `domain::State` alone, without Raft, sockets or a
 //! real clock.
 //!
 //! Actors make random steps from a seed. Each step goes to the state machine and to a model of the books, and

@@ -1,6 +1,6 @@
 //! One Spot run: applies each step to the state machine and to the model, and then probes the rules.
 //!
-//! The *model* is the checker's own bookkeeping, by the rules of `docs/risk.md`. It *follows* an event by
+//! The *model* is the checker's own bookkeeping, by the rules of `docs/desk.md`. It *follows* an event by
 //! recording its effect. A *probe* compares the two sides, and notes a violation in the *tally*. The books
 //! are *spoiled* once the figures of the two sides differ, which ends the run.
 

@@ -1,4 +1,4 @@
-//! State files: the files of a bot that follow its lease. `docs/state.md` is their manual.
+//! State files: the files of a bot that follow its lease. `docs/standby.md#state-files` is their manual.
 //!
 //! The cluster has one *version* of each file, in the state of the lease. The holder puts it in place before
 //! its bot starts, and saves each change. This crate is a client of the cluster, and the cluster knows

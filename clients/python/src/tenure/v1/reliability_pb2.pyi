@@ -3,7 +3,7 @@
 isort:skip_file
 Messages of ClusterService for the availability of leases, and for the records of backups, drills and other safeguards. Since 0.3.0.
 
-docs/service-levels.md says how outages are measured. Times in `_unix_ms` are milliseconds since 1970.
+docs/monitoring.md#service-levels says how outages are measured. Times in `_unix_ms` are milliseconds since 1970.
 """
 
 import builtins
@@ -494,7 +494,7 @@ class TradingStop(google.protobuf.message.Message):
     duration_ms: builtins.int
     """Without the time that the wall clock has skipped."""
     cause: builtins.str
-    """That of an Outage, or another one of docs/service-levels.md."""
+    """That of an Outage, or another one of docs/monitoring.md#service-levels."""
     symbol: builtins.str
     """Unset for the whole account."""
     planned: builtins.bool
@@ -620,7 +620,7 @@ global___LastJob = LastJob
 
 @typing.final
 class SafeguardRecords(google.protobuf.message.Message):
-    """The facts from which a diagnosis finds lost safeguards, as one node has them. docs/safeguards.md has the rules."""
+    """The facts from which a diagnosis finds lost safeguards, as one node has them. docs/backups.md has the rules."""
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 

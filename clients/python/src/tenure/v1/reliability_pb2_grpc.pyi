@@ -3,7 +3,7 @@
 isort:skip_file
 Messages of ClusterService for the availability of leases, and for the records of backups, drills and other safeguards. Since 0.3.0.
 
-docs/service-levels.md says how outages are measured. Times in `_unix_ms` are milliseconds since 1970.
+docs/monitoring.md#service-levels says how outages are measured. Times in `_unix_ms` are milliseconds since 1970.
 """
 
 import abc

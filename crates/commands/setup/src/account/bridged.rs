@@ -28,7 +28,7 @@ use crate::folder::{Folder, NODE_FILE};
 use crate::install::bridge::socket;
 use crate::{block_on, names};
 
-/// The Python of the environment that docs/bridge.md creates.
+/// The Python of the environment that docs/ccxt.md creates.
 pub(super) const PYTHON: &str = "/opt/tenure-bridge/bin/python";
 
 /// Time within which a bridge must listen. ccxt is slow to import.
@@ -300,6 +300,6 @@ impl Drop for Running {
 fn not_started(cause: &str) -> anyhow::Error {
     let message = format!("the bridge does not start: {cause}; nothing was changed");
     let next =
-        "correct that; --python must have the package tenure-client with its extra ccxt, see docs/bridge.md";
+        "correct that; --python must have the package tenure-client with its extra ccxt, see docs/ccxt.md";
     Failure::new(Exit::Usage, "INVALID", message, next).into()
 }

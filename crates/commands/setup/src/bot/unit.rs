@@ -27,7 +27,7 @@ pub(super) fn text(bot: &str, trader: &str, command: &[String]) -> String {
 # Settings of your own belong into a drop-in: `systemctl edit {unit}`.
 [Unit]
 Description=Tenure bot {bot}
-Documentation=file:/usr/share/doc/tenure/docs/lease-exec.md
+Documentation=file:/usr/share/doc/tenure/docs/standby.md
 After=network-online.target time-sync.target
 Wants=network-online.target
 StartLimitIntervalSec=0

@@ -44,7 +44,7 @@ fn text(unit: &str, venue: &str, bridge: &Bridge) -> Option<String> {
 # Settings of your own belong into a drop-in: `systemctl edit {unit}`.
 [Unit]
 Description=Tenure bridge to {venue}
-Documentation=file:/usr/share/doc/tenure/docs/bridge.md
+Documentation=file:/usr/share/doc/tenure/docs/ccxt.md
 After=network-online.target time-sync.target
 Wants=network-online.target
 StartLimitIntervalSec=0

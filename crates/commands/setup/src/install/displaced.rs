@@ -92,7 +92,7 @@ pub(super) fn older_copy(removed: &[PathBuf], replaced: &[PathBuf]) -> anyhow::E
         losses.join(", and ")
     );
     let next = "copy it again from the current set-up folder. If that is lost, `tenure setup rebuild` makes a new one from the \
-                machines: docs/setup-folder.md#the-folder-is-lost. To install this one all the same, pass --overwrite, which \
+                machines: docs/security.md#the-folder-is-lost. To install this one all the same, pass --overwrite, which \
                 keeps these files";
     refusal("OLDER_COPY", message, next)
 }

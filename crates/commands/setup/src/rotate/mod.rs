@@ -119,7 +119,7 @@ impl Rotate {
 
         if cluster.user(PULLER).is_some_and(|user| user.role() == v1::UserRole::Admin) {
             notes.push(format!(
-                "the user {PULLER} is an admin, and needs less: docs/access.md#the-role-backup"
+                "the user {PULLER} is an admin, and needs less: docs/security.md#users-and-roles"
             ));
         }
         notes.push(format!(

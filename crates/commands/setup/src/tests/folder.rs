@@ -123,7 +123,7 @@ fn renewal_changes_only_certificates() {
     assert!(!desk.run("CREATE").unwrap().changed);
 }
 
-/// The first step of "Replace the CA" in docs/tls.md: the old CA still signs.
+/// The first step of "Replace the CA" in docs/security.md: the old CA still signs.
 #[test]
 fn renewal_keeps_next_authority() {
     let desk = Desk::created();

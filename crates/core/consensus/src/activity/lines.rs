@@ -1,5 +1,5 @@
-//! The log line of each activity. `docs/logs-and-traces.md` lists them; searches rely on their messages and
-//! fields.
+//! The log line of each activity. `docs/monitoring.md#logs-and-traces` lists them; searches rely on their
+//! messages and fields.
 //!
 //! Lines with the target `trading` each stand for a change in the log, and are never left out. A client can
 //! cause any number of those with the target `refusals`, so `node` limits their repeats.

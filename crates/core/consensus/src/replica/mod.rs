@@ -383,7 +383,8 @@ impl Replica {
         // If all nodes stop, the outage counts from the last entry, which in an idle log can be a second old.
         let leads = self.shared.leadership.borrow().clock_runs;
         if leads {
-            let _ = timeout(LAST_TICK_WAIT, self.sequencer.submit(vec![Command::harmless(Action::Tick)])).await;
+            let _ =
+                timeout(LAST_TICK_WAIT, self.sequencer.submit(vec![Command::harmless(Action::Tick)])).await;
         }
 
         if self.leads_other_voters() {

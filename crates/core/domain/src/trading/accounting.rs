@@ -258,7 +258,7 @@ impl Trading {
     }
 
     /// Returns the average price of an open position by the journal, if the account has one.
-    pub(crate) fn average_price(&self, key: &PositionKey) -> Option<Decimal> {
+    pub fn average_price(&self, key: &PositionKey) -> Option<Decimal> {
         let unit_cost = self.journal.books.get(&key.account)?.lots.get(key)?.average()?;
         unit_cost.divided_by(self.configuration.instrument_of(&key.account, &key.symbol)?.contract_size)
     }

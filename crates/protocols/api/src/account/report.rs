@@ -199,7 +199,7 @@ fn restored_orders(state: &State, account: &AccountId) -> Option<v1::Discrepancy
             "these stops protect a position: give each back to its strategy, beginning with tenure {adopt}"
         )
     } else {
-        "these stops protect a position: leave them until its bot is ready to place its own, see docs/positions.md#restored-orders".into()
+        "these stops protect a position: leave them until its bot is ready to place its own, see docs/backups.md#trade-again-after-a-restore".into()
     };
 
     let orders = named(others.iter().chain(&stops).map(|order| order.id))?;

@@ -49,18 +49,18 @@ pub struct Config {
     /// behind NAT, or with several interfaces.
     #[serde(default)]
     pub advertise: Addresses,
-    /// The first admins, and access to health checks, metrics and the console. See docs/access.md.
+    /// The first admins, and access to health checks, metrics and the console. See docs/security.md.
     #[serde(default)]
     pub access: endpoints::Access,
     /// The Redis listener. See docs/redis.md.
     #[serde(default)]
     pub redis: Redis,
-    /// The Sentinel listener. See docs/sentinel.md.
+    /// The Sentinel listener. See docs/redis.md#connect-a-client.
     #[serde(default)]
     pub sentinel: Sentinel,
     /// Certificates in PEM, as `tenure cert init` and `tenure cert issue` make them. Without this section
     /// nothing is encrypted. TLS on any listener needs `certificate`, `key` and `authority`. A replaced file
-    /// takes effect within 10 s. See docs/tls.md.
+    /// takes effect within 10 s. See docs/security.md.
     #[serde(default)]
     pub tls: Tls,
     /// Timeouts and snapshots. A follower suspects a silent leader after six heartbeats if a majority agrees,
@@ -71,7 +71,7 @@ pub struct Config {
     #[serde(default)]
     pub log: Log,
     /// Export of traces and metrics to an OpenTelemetry collector. The variables `OTEL_*` take precedence.
-    /// See docs/logs-and-traces.md#send-traces-and-metrics.
+    /// See docs/monitoring.md#logs-and-traces.
     #[serde(default)]
     pub telemetry: Telemetry,
     /// Addresses of an exchange, under its venue name in the desk file. The same on every node. See
@@ -83,11 +83,11 @@ pub struct Config {
     #[serde(default)]
     pub accounts: BTreeMap<String, exchange::Account>,
     /// A bridge that reads an exchange without an adapter, under its venue name in the desk file. The same on
-    /// every node. See docs/bridge.md.
+    /// every node. See docs/ccxt.md.
     #[serde(default)]
     pub bridges: BTreeMap<String, bridge::Bridge>,
     /// A receiver of notifications, under a name of letters, digits and `.-_`. The same on every node, and at
-    /// most 16. SIGHUP applies a change. See docs/notifications.md.
+    /// most 16. SIGHUP applies a change. See docs/monitoring.md#get-notified.
     #[serde(default)]
     pub notify: BTreeMap<String, notify::Receiver>,
 }

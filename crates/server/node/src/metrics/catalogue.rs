@@ -182,7 +182,7 @@ const RAFT: &[Instrument] = &[
     histogram(
         "tenure_raft_thread_pause_seconds",
         "Time that new work waited for the thread of Raft, sampled about four times a second. Orders and \
-         gRPC requests wait as long. See docs/logs-and-traces.md#slow-requests.",
+         gRPC requests wait as long. See docs/monitoring.md#slow-requests.",
         |seen| optional(Some(seen.sources.pauses.read())),
     ),
     gauge(

@@ -230,7 +230,7 @@ pub(super) const ACCOUNTS: &[Instrument] = &[
     gauge(
         "tenure_account_available",
         "0 if this account, or a symbol that it uses, has a stop that no operator ordered, or this node \
-         reaches no leader. See docs/service-levels.md#stops-of-trading.",
+         reaches no leader. See docs/monitoring.md#halts-of-trading.",
         |seen| labelled("account", seen.desk.available.clone()),
     ),
     gauge("tenure_strategy_standbys", "Processes that wait for the lease of this strategy.", |seen| {

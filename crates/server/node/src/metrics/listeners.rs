@@ -12,7 +12,7 @@ use crate::admission::Admission;
 use crate::config::Listener;
 
 /// The label `listener` is `api`, `peer`, `redis`, `sentinel` or `http`. For their limits, see
-/// docs/guarantees.md#connections.
+/// docs/guarantees.md#built-in-limits.
 pub(super) const CONNECTIONS: &[Instrument] = &[
     gauge("tenure_listener_connections", "Open connections, also those in a TLS handshake.", |seen| {
         by_listener(seen, |it| it.open() as u64)

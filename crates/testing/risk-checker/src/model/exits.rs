@@ -1,7 +1,7 @@
 //! Exits in the model: how much a strategy can close, and which stops protect its position.
 //!
 //! A *place* is the key of a position. An *exit* is an order that makes its position smaller even if all
-//! other open orders on its side are filled too. `docs/risk.md` has the rules. A stop and the target of its
+//! other open orders on its side are filled too. `docs/desk.md` has the rules. A stop and the target of its
 //! OCO list, or a stop and its conditional replacement, cannot both fill: `worst_case` counts only the
 //! greater.
 

@@ -1,4 +1,4 @@
-//! Model of the desk: the books as the rules of `docs/risk.md` define them, and the answers that follow from
+//! Model of the desk: the books as the rules of `docs/desk.md` define them, and the answers that follow from
 //! them.
 //!
 //! It must never ask `domain` for a figure or a class. From the state machine it learns only whether a

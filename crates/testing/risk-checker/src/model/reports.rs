@@ -1,7 +1,7 @@
 //! Effect of a report on the model, by the trust in its source.
 //!
 //! The exchange is always trusted, and a bot only on `Account::Trusted`. A trade can be reported twice by
-//! each source, in any order, and must be booked once. `docs/risk.md` has the rules under "Reports of bots".
+//! each source, in any order, and must be booked once.
 
 use std::collections::BTreeMap;
 

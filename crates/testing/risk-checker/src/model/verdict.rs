@@ -1,9 +1,9 @@
 //! Verdict of the model on an order: the controls that must refuse it, and those that must let it pass.
 //!
 //! An *exit* is an order that only reduces its position, and several controls give way to it; the table is in
-//! `docs/risk.md`, under "A way out". A *place* is the key of a position, and a *table* the key of a set of
-//! limits. A *conditional* replacement counts with the greater of its two orders instead of their sum. The
-//! `judge_` functions add their controls to a verdict.
+//! `docs/desk.md`, under "Limits leave a way out". A *place* is the key of a position, and a *table* the key
+//! of a set of limits. A *conditional* replacement counts with the greater of its two orders instead of their
+//! sum. The `judge_` functions add their controls to a verdict.
 
 use domain::orders::reason::Mode;
 use domain::trading::BlockCause;

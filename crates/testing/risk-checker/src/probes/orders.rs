@@ -226,7 +226,7 @@ impl Run {
         }
     }
 
-    /// Checks that a refusal has the advice that `docs/risk.md` promises: set `limit_exits`, assign a trade
+    /// Checks that a refusal has the advice that `docs/desk.md` promises: set `limit_exits`, assign a trade
     /// by hand, or cancel first.
     fn judge_advice(&mut self, request: &Request, verdict: &Verdict, reasons: &[Reason]) {
         if !self.has_risk_rules() || verdict.refusing.contains(Control::Names) {

@@ -16,7 +16,10 @@ fn manual_shows_real_output() {
     suite::long("TENURE_RELEASED", |released| async move {
         let released = PathBuf::from(released);
         let builds = BTreeMap::from([("tenure-0.5.0", released.clone()), ("tenure-0.6.0", suite::binary())]);
-        let steps: Vec<_> = sections(MANUAL).into_iter().flat_map(|(_, steps)| steps).collect();
+
+        // The test of the package runs the playbook.
+        let by_hand = sections(MANUAL).into_iter().filter(|(title, _)| *title != "With Ansible");
+        let steps: Vec<_> = by_hand.flat_map(|(_, steps)| steps).collect();
         ensure!(steps.len() > 15, "the manual has too few commands");
         // One cluster goes through the whole document, back and forward again.
         let mut machines = Machines::start_with(released, true).await?;

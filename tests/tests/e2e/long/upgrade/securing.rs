@@ -1,4 +1,4 @@
-//! Protects an upgraded cluster under load as `docs/tls.md` and `docs/access.md` say: TLS, the first admin,
+//! Protects an upgraded cluster under load as `docs/security.md` says: TLS, the first admin,
 //! enforced permissions.
 
 use std::path::Path;

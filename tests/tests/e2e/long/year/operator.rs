@@ -99,7 +99,7 @@ fn advises(result: &CommandResult, words: &str) -> bool {
     result.error().is_ok_and(|error| error["next"].as_str().is_some_and(|next| next.contains(words)))
 }
 
-/// Follows "The folder is lost" in docs/setup-folder.md: gets a token as root on a node, and returns the
+/// Follows "The folder is lost" in docs/security.md: gets a token as root on a node, and returns the
 /// commands that are left.
 async fn rebuild_folder(machines: &Machines) -> Result<Vec<String>> {
     let socket = Cli::new(&[machines.folder.admin_socket(NODES[0])]).with_binary(&machines.folder.program);

@@ -115,7 +115,7 @@ fn causes_inhibit_only_their_consequences() {
 #[test]
 fn alerts_have_tests_and_runbooks() -> Result<()> {
     let (rules, tests) = (all_text("rules")?, all_text("tests")?);
-    let (runbooks, table) = (page("runbooks.md")?, page("monitoring.md")?);
+    let (runbooks, manual) = (page("runbooks.md")?, page("monitoring.md")?);
     let mut alerts = BTreeSet::new();
     for rule in rules.split("- alert: ").skip(1) {
         let alert = rule.lines().next().context("an alert has a name")?;
@@ -125,7 +125,7 @@ fn alerts_have_tests_and_runbooks() -> Result<()> {
 
         let link = format!("runbooks.md#{}", alert.to_lowercase());
         ensure!(rule.contains(&format!("runbook: docs/{link}\n")), "{alert} does not lead to its runbook");
-        ensure!(table.contains(&format!("({link})")), "docs/monitoring.md lacks {alert}");
+        ensure!(runbooks.contains(&format!("| [{alert}](")), "the table of alerts lacks {alert}");
         let runbook = runbooks.split("\n## ").find(|section| section.lines().next() == Some(alert));
         for part in ["**Meaning.**", "**Impact.**", "**Diagnosis.**", "**Remedy.**"] {
             ensure!(
@@ -139,7 +139,7 @@ fn alerts_have_tests_and_runbooks() -> Result<()> {
 
     // No document and no route may name an alert that does not exist.
     let routes = read_to_string(shipped("alertmanager.yml"))?;
-    for name in [&runbooks, &table, &routes].into_iter().flat_map(|text| words(text)) {
+    for name in [&runbooks, &manual, &routes].into_iter().flat_map(|text| words(text)) {
         let is_alert = name.strip_prefix("Tenure").is_some_and(|rest| rest.starts_with(char::is_uppercase));
         ensure!(!is_alert || alerts.contains(name), "there is no alert {name}");
     }
@@ -164,7 +164,7 @@ fn queries_name_documented_metrics() -> Result<()> {
     // The codes that a rule selects or excludes must be those of documented problems.
     for matcher in ["code=~\"", "code!~\""].into_iter().flat_map(|start| rules.split(start).skip(1)) {
         for code in words(matcher.split('"').next().unwrap_or_default()) {
-            ensure!(problems.contains(&format!("| `{code}` |")), "docs/problems.md lacks {code}");
+            ensure!(problems.contains(&format!("\n### {code}\n")), "docs/problems.md lacks {code}");
         }
     }
     Ok(())

@@ -100,7 +100,7 @@ fn created_cluster_is_closed_and_repairable() {
     });
 }
 
-/// Follows docs/setup-folder.md, with nodes that are installed below other root directories.
+/// Follows docs/security.md, with nodes that are installed below other root directories.
 #[test]
 fn lost_folder_is_rebuilt() {
     suite::parallel(async {
