@@ -277,6 +277,9 @@ pub const DIRECT_BREAKERS: FeatureLevel = FeatureLevel(8);
 /// timestamp of its successor, and not its last entry, shows until when it was available.
 pub const QUIET_LOG: FeatureLevel = FeatureLevel(8);
 
+/// From this level on, a failing market order against a position counts as its exit, even if it is larger.
+pub const REVERSALS_ARE_WATCHED: FeatureLevel = FeatureLevel(8);
+
 impl Default for FeatureLevel {
     fn default() -> Self {
         Self::UNRECORDED

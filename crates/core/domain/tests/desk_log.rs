@@ -120,6 +120,7 @@ scripts! { Script, "tests/desk_log",
     exit_passes_failed_breaker
     exit_passes_limits
     exits
+    exits_exceed_the_position
     exits_keep_failing
     external
     fees_in_third_asset

@@ -2,6 +2,7 @@
 
 use super::{Counted, PositionStops, exits, watches};
 use crate::desk::{DeskMut, DeskView};
+use crate::level;
 use crate::limits::FAILED_EXITS_SHOWN_MS;
 use crate::orders::report::Text;
 use crate::orders::{Intent, Order, OrderType, Reason, Status};
@@ -66,16 +67,26 @@ fn is_needed_exit(desk: DeskView<'_>, key: &PositionKey, intent: &Intent, added:
     let risk = desk.risk();
     let is_behind_restored = desk.exposures.own(&key.held_by(Holder::Restored)).orders > 0
         && added <= risk.closable(key, intent.side);
-    // A bot that reverses with one market order stays in its position while that is refused.
-    let is_reversal = intent.order_type == OrderType::Market && risk.limits_reversals(intent);
     let is_exit = risk.classify(intent, added).is_exit()
         || exits::can_be_made_reducing(desk, intent)
         || is_behind_restored
-        || is_reversal;
+        || is_reversal(desk, intent);
 
     // A position that is covered needs no further stop.
     is_exit
         && !(intent.order_type.has_stop() && PositionStops::of(desk, key).is_covered_by(Counted::Confirmed))
+}
+
+/// Returns whether an order against a position is meant to end it at once, whatever its size. The bot may be
+/// reversing, or may have missed a fill. Either way it stays in its position while that order fails.
+fn is_reversal(desk: DeskView<'_>, intent: &Intent) -> bool {
+    let risk = desk.risk();
+
+    // What `long_only` refuses is a problem of its own, with better advice.
+    let can_go_short = || risk.limits(intent).all(|(_, limits)| !limits.long_only);
+    let is_watched = desk.clock.level >= level::REVERSALS_ARE_WATCHED && can_go_short();
+
+    intent.order_type == OrderType::Market && (is_watched || risk.limits_reversals(intent))
 }
 
 /// Ends the series of failed exits. A stop ends only a series of stops: a bot whose sale fails places its
