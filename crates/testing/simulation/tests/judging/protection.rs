@@ -344,6 +344,22 @@ fn third_refusal_by_limit_traps() {
 }
 
 #[test]
+fn limit_must_pass_a_tenth_more_than_the_position() {
+    let refused_sales = |quantity: Decimal| {
+        let story =
+            (0..3).fold(protected(), |story, turn| story.asks(Purpose::Exit, NOW + turn, refused("LIMIT")));
+        story.with(|record| {
+            record.dust = Decimal::TWO;
+            for request in record.requests.iter_mut().filter(|request| request.sent_ms >= NOW) {
+                request.places = Some((Purpose::Exit, -quantity));
+            }
+        })
+    };
+    refused_sales(Decimal::new(110, 1)).has(&[Harm::ExitTrapped]);
+    refused_sales(Decimal::new(111, 1)).has(&[]);
+}
+
+#[test]
 fn lost_stop_needs_its_own_problem() {
     let losses: [fn() -> Story; 3] = [
         || protected().stop_expires(),

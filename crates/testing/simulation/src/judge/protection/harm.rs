@@ -96,7 +96,9 @@ fn trapped_exits<'a>(record: &'a Record, strategy: &'a str) -> Vec<Finding<'a>> 
     let is_trapped = |request: &&Request| {
         let position = record.position(strategy, request.answered_ms);
         let closes = request.places.is_some_and(|(_, quantity)| {
-            (position + record.traded_by(quantity, strategy, request.answered_ms)).abs() <= record.dust
+            let traded = record.traded_by(quantity, strategy, request.answered_ms);
+            let is_exit = traded.abs() <= record.greatest_exit(strategy, request.answered_ms);
+            is_exit && (position + traded).abs() <= record.dust
         });
         closes
             && request.is_refused_for(&["LIMIT"])

@@ -201,6 +201,12 @@ impl Record {
         if closes_all { -position } else { quantity }
     }
 
+    /// Returns the greatest quantity of an exit: a tenth more than the position, for the fees. A larger order
+    /// would open the opposite position, so limits must hold for it.
+    pub(super) fn greatest_exit(&self, strategy: &str, at_ms: u64) -> Decimal {
+        self.position(strategy, at_ms).abs() * Decimal::new(11, 1)
+    }
+
     /// Returns whether a position is *bare*: the active stops of its strategy leave more than dust uncovered.
     /// A stop that waits for its activation price counts, because its bot has chosen that risk.
     pub(super) fn is_bare(&self, strategy: &str, at_ms: u64) -> bool {

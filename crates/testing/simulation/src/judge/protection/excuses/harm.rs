@@ -124,11 +124,9 @@ pub(super) fn later_obstacle(record: &Record, finding: &Finding<'_>) -> Option<b
 /// cluster allowed the cancel, it could not know the size of the next order.
 pub(super) fn oversized_successor(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let (_, quantity) = finding.request?.places?;
-    let position = record.position(&finding.subject, finding.at_ms).abs();
 
-    // An exit can exceed its position by a tenth, for the fees.
     let size = |quantity: Decimal| record.traded_by(quantity, &finding.subject, finding.at_ms).abs();
-    let greatest = size(finding.order?.quantity).max(position * Decimal::new(11, 1));
+    let greatest = size(finding.order?.quantity).max(record.greatest_exit(&finding.subject, finding.at_ms));
     Some(finding.harm == Harm::NextStopRefused(Obstacle::Desk) && size(quantity) > greatest)
 }
 
