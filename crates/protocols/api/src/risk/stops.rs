@@ -15,6 +15,8 @@ use crate::standby;
 /// The text of a problem, and the operator's next step.
 type Description = (String, String);
 
+const BOT_FIRST: &str = "its bot runs, and may replace the stop in its next round; if it does not";
+
 /// Describes a position that has lost its stop.
 pub(super) fn lost(state: &State, position: &PositionKey, cause: LostStop) -> Description {
     // Until the exchange confirms a cancel, nobody knows whether the stop still rests.
@@ -36,7 +38,10 @@ pub(super) fn lost(state: &State, position: &PositionKey, cause: LostStop) -> De
             format!("the cluster has canceled stop {order} of {}, which has no bot", named(position)),
             or_close(state, position, "start the bot"),
         ),
-        LostStop::Ended(order, end) => other_cause(ended(state, order, end)),
+        LostStop::Ended(order, end) => {
+            let (what, next) = other_cause(ended(state, order, end));
+            (what, if may_be_replaced(state, position, end) { format!("{BOT_FIRST}, {next}") } else { next })
+        }
         // A stop-limit order has triggered, but cannot fill at its limit.
         LostStop::Passed(order) => other_cause(format!("the market has passed the limit of stop {order}")),
         LostStop::Unknown => other_cause(
@@ -66,16 +71,17 @@ pub(super) fn lost(state: &State, position: &PositionKey, cause: LostStop) -> De
     )
 }
 
-/// Returns the advice for a position without a stop. Most bots replace a stop within seconds, so an operator
-/// must not close the position of a running bot at the first sight of the problem.
-fn place_or_close(state: &State, position: &PositionKey) -> String {
-    let advice = or_close(state, position, "place a new stop");
-
+/// Returns whether an operator should leave a stop to its bot at first. Most bots replace a missing stop within
+/// seconds. But nobody must wait if the bot has failed at that already, or if the market has passed the stop.
+fn may_be_replaced(state: &State, position: &PositionKey, end: StopEnd) -> bool {
     let strategy = position.holder.strategy().and_then(|id| state.trading().configuration.strategy(id));
-    if strategy.is_some_and(|strategy| standby::is_active(state, strategy)) {
-        return format!("its bot runs, and may replace the stop in its next round; if it does not, {advice}");
-    }
-    advice
+    let has_bot = strategy.is_some_and(|strategy| standby::is_active(state, strategy));
+
+    has_bot && !matches!(end, StopEnd::NotReplaced | StopEnd::Passed)
+}
+
+fn place_or_close(state: &State, position: &PositionKey) -> String {
+    or_close(state, position, "place a new stop")
 }
 
 pub(super) fn failed(state: &State, position: &PositionKey, order: OrderId) -> Description {

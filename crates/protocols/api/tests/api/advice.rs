@@ -9,7 +9,7 @@ use std::time::Duration;
 use api::cluster::LocalFacts;
 use api::{Accounts, Cluster};
 use domain::desk::protection;
-use domain::limits::BOT_MISSING_MS;
+use domain::limits::{BOT_MISSING_MS, UNCOVERED_MS_MAX};
 use domain::orders::command::{OrderAction, OrderAnswer};
 use domain::orders::report::{Conditions, OrderName, ReportSource, Terms, VenueStatus};
 use domain::orders::{ClientOrderId, Fact, OrderId, OrderType, PositionSide, Report, Side, Tag};
@@ -330,6 +330,23 @@ async fn running_bot_may_replace_its_stop_first() {
     fixture.take_the_lease().await;
     let with_bot = next_of(advice(&fixture).await);
     assert!(with_bot.starts_with("its bot runs"), "{with_bot}");
+}
+
+/// The loss grows while an operator waits for a bot that has had its time.
+#[tokio::test]
+async fn nobody_waits_for_a_stop_that_never_came() {
+    let case = Case { is_futures: false, protect_positions: true, adjusted_by: None, next_name: Some("mm") };
+    let fixture = Fixture::new().await;
+    let mut desk = case.desk(Some("mm"));
+    desk.strategies[0].stop_required = true;
+    fixture.configure(desk).await;
+    adjust(&fixture, "1").await;
+
+    fixture.pass(Duration::from_millis(UNCOVERED_MS_MAX + 1_000));
+    fixture.tick().await;
+
+    let (_, next) = advice(&fixture).await.into_iter().find(|(code, _)| code == "stop_lost").unwrap();
+    assert!(next.starts_with("place a new stop"), "{next}");
 }
 
 /// A flatten of the new name would not cancel the stop of the old one.
