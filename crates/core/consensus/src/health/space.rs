@@ -1,5 +1,5 @@
 //! Free space on the disks of the voters. New data needs a majority of voters with free space, whichever node
-//! is asked. Without one, only commands that free or renew something are accepted.
+//! is asked. Without one, only commands that free or renew something, or protect a position, are accepted.
 //!
 //! The disk of this node is reported every 2 s, and those of the others every 5 s. Each proposal is checked,
 //! and new data is refused as *disk low* while space is short.
@@ -7,7 +7,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use domain::NodeId;
+use domain::desk::status;
+use domain::{Action, NodeId, State};
 use parking_lot::Mutex;
 
 #[derive(Default)]
@@ -42,6 +43,19 @@ impl VoterSpace {
     pub(crate) fn is_low(&self, node: NodeId) -> bool {
         self.low.lock().get(&node) == Some(&true)
     }
+}
+
+/// Returns whether a command is accepted although space is short: it needs no more, or it protects a position.
+/// A bot cancels its stop before it places the next one or its sale, so those must pass where the cancel does.
+pub(crate) fn passes_while_short(state: &State, action: &Action) -> bool {
+    // The retry of an order must learn that the order exists.
+    let is_known_order =
+        matches!(action, Action::Order(order) if order.submit().is_some()) && !state.grows_by(action);
+
+    action.frees_space()
+        || is_known_order
+        || status::submits_stop(state.desk(), action)
+        || status::submits_exit(state.desk(), action)
 }
 
 /// Returns whether new data must be rejected. Example: of three voters one is low and one is down. What they

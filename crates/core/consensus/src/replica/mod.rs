@@ -32,6 +32,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::admin::Admin;
 use crate::health::memory::InFlight;
+use crate::health::space;
 use crate::journal::EventBatch;
 use crate::limits::{BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, LAST_TICK_WAIT, OUTCOME_WAIT};
 use crate::metrics::Metrics;
@@ -203,8 +204,8 @@ impl Replica {
         if variable_bytes + COMMAND_FIXED_BYTES * actions.len() > BATCH_BYTES_MAX {
             return Err(ProposeError::TooLarge);
         }
-        // Too few voters have disk space. Actions that need no more of it still pass.
-        if self.shared.space.is_short() && !actions.iter().all(Action::frees_space) {
+        let needs_space = |action| !space::passes_while_short(&self.local(), action);
+        if self.shared.space.is_short() && actions.iter().any(needs_space) {
             return Err(ProposeError::DiskLow);
         }
         if self.shared.out_of_service() {

@@ -130,7 +130,7 @@ pub fn submission(account: &str, number: u32, token: Token) -> OrderAction {
     OrderAction::Submit(Submit { intent, sender, hold_ms: 0, wall_ms: None, state: Default::default() })
 }
 
-async fn order(cluster: &Cluster, at: u64, action: OrderAction) -> OrderAnswer {
+pub async fn order(cluster: &Cluster, at: u64, action: OrderAction) -> OrderAnswer {
     match cluster.propose(at, Action::Order(Box::new(action))).await.answer {
         Answer::Order(answer) => *answer,
         answer => panic!("{answer:?}"),
@@ -161,7 +161,7 @@ fn status(cluster: &Cluster, at: u64, id: OrderId) -> Status {
 }
 
 /// Returns the id of an order, and panics unless it was authorised.
-fn authorized(answer: &OrderAnswer) -> OrderId {
+pub fn authorized(answer: &OrderAnswer) -> OrderId {
     match answer {
         OrderAnswer::Authorized { order, .. } => *order,
         answer => panic!("{answer:?}"),

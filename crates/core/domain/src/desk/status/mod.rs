@@ -1,8 +1,8 @@
 //! Descriptions of the desk for operators and nodes. They only read, and no rule of the desk calls them.
 //!
 //! [`problems`] has the problems of positions, [`advice`](mod@advice) explains a refusal, [`obstacles`] and
-//! [`gateway`] say why an account cannot trade, and [`urgency`] finds the commands that a full memory must
-//! let pass.
+//! [`gateway`] say why an account cannot trade, and [`urgency`] finds the commands that must pass when
+//! memory or disk space is short.
 //!
 //! Only `obstacles` reaches the replicated state, through the records of halts. The others can change without
 //! a feature level.

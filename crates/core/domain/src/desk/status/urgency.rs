@@ -1,5 +1,5 @@
-//! Finds the commands that a bot needs to protect or close its position. A node whose memory is full lets
-//! them use its exit reserve.
+//! Finds the commands that a bot needs to protect or close its position. A node that lacks memory or disk
+//! space lets them use its reserve.
 
 use crate::desk::{DeskView, protection};
 use crate::orders::command::{Authority, Cancel, OrderAction, Submit};
