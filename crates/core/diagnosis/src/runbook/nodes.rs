@@ -148,7 +148,7 @@ pub(super) const RUNBOOKS: &[Runbook] = &[
         code: "disk_low",
         severity: "critical",
         meaning: "A node's free space is below `log.reserve`. When a majority is that low, new data is \
-                  refused. Renewals, cancels and kill switches go on.",
+                  refused. Renewals, cancels, stops, exits and kill switches go on.",
         steps: &[
             "Grow the disk, or delete other files on it. The node continues by itself.",
             "Never delete a file in the node's data directory.",

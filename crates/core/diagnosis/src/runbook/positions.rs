@@ -8,8 +8,8 @@ pub(super) const RUNBOOKS: &[Runbook] = &[
         severity: "warning",
         meaning: "A position has lost its stop, or lacks one that it must have. Nothing limits its loss.",
         steps: &[
-            "If its bot runs, check in `tenure position list` whether it has placed a new stop. That ends \
-             the problem.",
+            "Check in `tenure position list` whether its bot has placed a new stop already. That ends the \
+             problem.",
             "Otherwise follow the problem's own `next`. It has the command that closes the position, if \
              closing is safe and the exchange is reachable.",
             "To hold the position without a stop, run `tenure position acknowledge --account NAME \
@@ -60,9 +60,10 @@ pub(super) const RUNBOOKS: &[Runbook] = &[
         meaning: "A bot cannot close its position: a limit refuses its exits, or they keep failing for \
                   another cause.",
         steps: &[
-            "If the problem names a limit on size, set `limit_exits = false` in that table of the desk \
-             file, and apply it.",
-            "If it names `long_only`, the bot has missed a sale. Correct the trade in the bot.",
+            "Compare the refused order in `tenure order list` with `tenure position list`. If it is larger \
+             than the position, the bot may have missed a fill. Correct the trade in the bot.",
+            "If the order fits and the problem names a limit on size, set `limit_exits = false` in that \
+             table of the desk file, and apply it.",
             "If it names the exchange or its circuit breaker, wait and keep the bot running. The cluster \
              could not sell either.",
         ],

@@ -116,8 +116,8 @@ pub struct Node {
     /// uses.
     #[serde(default)]
     pub insecure: bool,
-    /// Log filter, such as `info,consensus=debug`. SIGHUP (`systemctl reload tenure`) applies a change.
-    /// Default: `info`.
+    /// Log filter, such as `info,openraft=off,consensus=debug`. It replaces the whole default. SIGHUP
+    /// (`systemctl reload tenure`) applies a change. Default: `info,openraft=off,opentelemetry_sdk=warn`.
     pub log: Option<String>,
 }
 
