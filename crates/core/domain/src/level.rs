@@ -280,6 +280,9 @@ pub const QUIET_LOG: FeatureLevel = FeatureLevel(8);
 /// From this level on, a failing market order against a position counts as its exit, even if it is larger.
 pub const REVERSALS_ARE_WATCHED: FeatureLevel = FeatureLevel(8);
 
+/// From this level on, an acknowledgement does not hide that the market later passes a stop.
+pub const ACKNOWLEDGEMENTS_SPARE_STOPS: FeatureLevel = FeatureLevel(8);
+
 impl Default for FeatureLevel {
     fn default() -> Self {
         Self::UNRECORDED

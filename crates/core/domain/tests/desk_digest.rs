@@ -491,6 +491,7 @@ pub(crate) const CHANGES: &[Change] = &[
     ("watch, next stop", |image| watch(image).next_stop_due_at = Some(LogTime::ZERO)),
     ("watch, was protected", |image| watch(image).was_protected = true),
     ("watch, acknowledged", |image| watch(image).acknowledged = Some(Serial(0))),
+    ("watch, unacknowledged stop", |image| watch(image).unacknowledged_stops = [OrderId(Serial(1))].into()),
     ("reservation", |image| watch(image).passes = [(OrderId(Serial(1)), SuccessorPass::Stop)].into()),
     ("reservation, stop", |image| {
         watch(image).passes = [(OrderId(Serial(2)), SuccessorPass::Stop)].into();

@@ -1,7 +1,7 @@
 //! Records that the protection of positions needs, and that the orders in memory do not show. They are empty
 //! below feature level 7.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::digest::Hasher;
 use crate::orders::id::OrderId;
@@ -38,6 +38,8 @@ pub struct Watch {
     pub uncovered_since: Option<LogTime>,
     /// Serial at which an operator has accepted that the position lacks cover.
     pub acknowledged: Option<Serial>,
+    /// Stops that the market had not passed at that time. The operator has not accepted their loss.
+    pub unacknowledged_stops: BTreeSet<OrderId>,
     pub failed_exits: Option<FailedExits>,
     /// Stops that the bot has canceled, and for which it has not placed another stop yet.
     pub passes: BTreeMap<OrderId, SuccessorPass>,
@@ -154,6 +156,7 @@ impl Watch {
             ended_stop: None,
             uncovered_since: None,
             acknowledged: None,
+            unacknowledged_stops: BTreeSet::new(),
             failed_exits: None,
             passes: BTreeMap::new(),
             owed_stop: None,
@@ -169,6 +172,7 @@ impl Watch {
             ended_stop,
             uncovered_since,
             acknowledged,
+            unacknowledged_stops,
             failed_exits,
             passes,
             owed_stop,
@@ -198,6 +202,9 @@ impl Watch {
         }
         if let Some(terms) = failed_stop {
             terms.feed(hasher.bytes(b"failed stop"));
+        }
+        for stop in unacknowledged_stops {
+            hasher.bytes(b"unacknowledged stop").u64(stop.0.0);
         }
         if *was_protected {
             hasher.bytes(b"was protected");

@@ -52,7 +52,8 @@ stored_map! {
     PositionKey => Watch as row::Watch {
         key => {
             side, ended_stop, uncovered_since: uncovered_since_ns, acknowledged, failed_exits, passes:
-            reservations, owed_stop, next_stop_due_at: next_stop_due_at_ns, failed_stop, was_protected
+            reservations, owed_stop, next_stop_due_at: next_stop_due_at_ns, failed_stop, was_protected,
+            unacknowledged_stops
         }
     }
     OrderId => SuccessorPass as row::Reservation { stop => has_exit }

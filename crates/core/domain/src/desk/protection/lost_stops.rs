@@ -144,12 +144,14 @@ fn awaits_closing_fill(desk: DeskView<'_>, stop: OrderId) -> bool {
     })
 }
 
-/// Returns whether the market has passed the limit of a confirmed stop. An acknowledgement hides that,
-/// but not for a later stop.
+/// Returns whether the market has passed the limit of a confirmed stop. An acknowledgement hides that
+/// only for the stops that were passed by then.
 pub(super) fn is_lost_to_market(desk: DeskView<'_>, key: &PositionKey, stop: &Order) -> bool {
-    let acknowledged = desk.trading.protection.watches.get(key).and_then(|watch| watch.acknowledged);
     // The id of an order is a serial, like the acknowledgement. Any `Some` is greater than `None`.
-    stop.venue.is_alive() && position_stops::is_passed(desk, stop) && Some(stop.id.0) > acknowledged
+    let is_acknowledged = desk.trading.protection.watches.get(key).is_some_and(|watch| {
+        Some(stop.id.0) <= watch.acknowledged && !watch.unacknowledged_stops.contains(&stop.id)
+    });
+    stop.venue.is_alive() && position_stops::is_passed(desk, stop) && !is_acknowledged
 }
 
 /// Returns whether a protected position has no stop at all while the kill switch of a restore is engaged,

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use super::{Counted, Cover, PositionStops, incidents, lost_stops, position_stops};
 use crate::desk::{DeskMut, DeskView};
-use crate::orders::{Intent, Order, OrderId, Status};
+use crate::orders::{Intent, Order, OrderId, Status, StopKind};
 use crate::trading::protection::{EndedStop, StopEnd, Watch};
 use crate::trading::{Configuration, Holder, PositionKey, Total};
 use crate::{Key, level};
@@ -177,11 +177,18 @@ pub(super) fn note_acknowledgement(desk: &mut DeskMut<'_>, key: &PositionKey) {
     let has_share = stops.cover_without_share(Counted::Confirmed).quantity < stops.cover().quantity;
     let end = if is_deferred { Some(StopEnd::ByBot) } else { has_share.then_some(StopEnd::Moved) };
 
+    // A stop that still protects its part of the position can be lost later, and that is news.
+    let keeps_watching = desk.clock.level >= level::ACKNOWLEDGEMENTS_SPARE_STOPS;
+    let is_sound = |stop: &&Order| keeps_watching && !position_stops::is_passed(desk.view(), stop);
+    let sound_stops =
+        stops.of_kind(StopKind::StopLoss).map(|stop| &**stop).filter(is_sound).map(|stop| stop.id).collect();
+
     let serial = desk.clock.serial;
     incidents::drop_stop_incidents(desk, key);
     change_watch(desk, key, |watch| {
         watch.ended_stop = watch.ended_stop.zip(end).map(|(stop, end)| EndedStop { end, ..stop });
         watch.acknowledged = Some(serial);
+        watch.unacknowledged_stops = sound_stops;
     });
 }
 
@@ -289,8 +296,11 @@ fn update_watch(desk: &mut DeskMut<'_>, key: &PositionKey) {
     let now = desk.clock.now;
     change_watch(desk, key, |watch| {
         watch.ended_stop = watch.ended_stop.and(kept);
-        watch.acknowledged = watch.acknowledged.filter(|_| !is_covered);
         watch.uncovered_since = lacks_required_stop.then(|| watch.uncovered_since.unwrap_or(now));
+        if is_covered {
+            watch.acknowledged = None;
+            watch.unacknowledged_stops.clear();
+        }
     });
 }
 

@@ -743,15 +743,22 @@ fn protection() -> BoxedStrategy<Protection> {
         option::of(serial()),
         option::of(failed),
         btree_map(serial().prop_map(OrderId), pass, 0..3),
-        (option::of(owed), option::of(time()), option::of(terms), any::<bool>()),
+        (
+            option::of(owed),
+            option::of(time()),
+            option::of(terms),
+            any::<bool>(),
+            btree_set(serial().prop_map(OrderId), 0..3),
+        ),
     )
         .prop_map(|(side, ended_stop, uncovered_since, acknowledged, failed_exits, passes, stops)| {
-            let (owed_stop, next_stop_due_at, failed_stop, was_protected) = stops;
+            let (owed_stop, next_stop_due_at, failed_stop, was_protected, unacknowledged_stops) = stops;
             Watch {
                 side,
                 ended_stop,
                 uncovered_since,
                 acknowledged,
+                unacknowledged_stops,
                 failed_exits,
                 passes,
                 owed_stop,
