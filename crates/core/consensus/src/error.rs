@@ -17,7 +17,7 @@ pub enum ProposeError {
     Overloaded(&'static str),
     /// At least one voter's disk is low, and no majority of voters is known to have free space.
     #[error(
-        "the disks of the cluster are almost full: only renewals and commands that free space are accepted; `tenure status` shows the nodes"
+        "the disks of the cluster are almost full: only renewals, stops, exits and commands that free space are accepted; `tenure status` shows the nodes"
     )]
     DiskLow,
     #[error(

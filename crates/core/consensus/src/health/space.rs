@@ -54,6 +54,7 @@ pub(crate) fn passes_while_short(state: &State, action: &Action) -> bool {
 
     action.frees_space()
         || is_known_order
+        || status::starts_bot(state.desk(), action)
         || status::submits_stop(state.desk(), action)
         || status::submits_exit(state.desk(), action)
 }

@@ -126,7 +126,6 @@ async fn low_disk_traps_no_position() {
     instrument.order_types.insert(OrderType::StopLossLimit);
     configure(&cluster, leader, desk).await;
 
-    let token = acquire(&cluster, leader).await;
     give_position(&cluster, leader, "2").await;
 
     for id in 1..=3 {
@@ -135,6 +134,8 @@ async fn low_disk_traps_no_position() {
     let leader = cluster.leader().await;
     until(async || rejects_new_data(&cluster, leader).await).await;
 
+    // The bot starts only now, as after a crash.
+    let token = acquire(&cluster, leader).await;
     let sale = |number, stop_price: Option<&str>| {
         let OrderAction::Submit(mut submit) = submission("direct", number, token) else { unreachable!() };
         submit.intent.side = Side::Sell;

@@ -22,4 +22,6 @@ pub use problems::{
     RiskProblem, Stranded, can_be_closed_by_hand, day_ahead, is_entry_without_stop, risk_problems,
     stranded_by,
 };
-pub use urgency::{desk_lease_behind, saves_bot_state, submits_exit, submits_stop, uncovers_position};
+pub use urgency::{
+    desk_lease_behind, saves_bot_state, starts_bot, submits_exit, submits_stop, uncovers_position,
+};

@@ -29,6 +29,12 @@ pub fn submits_stop(desk: DeskView<'_>, action: &Action) -> bool {
     })
 }
 
+/// Returns whether a command acquires the lease of a strategy, without which nobody can place its orders.
+pub fn starts_bot(desk: DeskView<'_>, action: &Action) -> bool {
+    let Action::Acquire { key, .. } = action else { return false };
+    desk.trading.configuration.strategies().any(|strategy| strategy.lease.key() == *key)
+}
+
 /// Returns whether a command writes the state of a lease that the desk names.
 pub fn saves_bot_state(desk: DeskView<'_>, action: &Action) -> bool {
     action.state_write().is_some_and(|write| desk.is_desk_lease(&write.lease))
