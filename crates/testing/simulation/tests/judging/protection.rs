@@ -265,6 +265,31 @@ fn limit_may_refuse_oversized_successor() {
 }
 
 #[test]
+fn gap_after_the_cancel_is_a_later_obstacle() {
+    let moved = |limit: &str, gap_ms: u64| {
+        let answer = Answer::Refused(vec!["LIMIT".into()], limit.into());
+        let refused = protected().bot_cancels().stop_is_canceled().asks(Purpose::Stop, NOW + 500, answer);
+        refused.with(|record| record.gaps.push(gap_ms..gap_ms + 100))
+    };
+    moved("price_collar_bps", NOW).has(&[]);
+    moved("price_collar_bps", NOW - 100).has(&[Harm::NextStopRefused(Obstacle::Desk)]);
+    moved("notional_max", NOW).has(&[Harm::NextStopRefused(Obstacle::Desk)]);
+}
+
+#[test]
+fn only_a_forced_cancel_is_acknowledged_in_advance() {
+    let acknowledged = |story: Story| {
+        story.command(Act::AcknowledgeLostStop, "strategy:trend", NOW - 1_000).status(NOW + NOTICE_MS, "", "")
+    };
+    let forced =
+        |at_ms| protected().command(Act::ForceCancel("stop".into()), "all", at_ms).stop_is_canceled();
+
+    acknowledged(forced(NOW - 2_000)).has(&[]);
+    acknowledged(forced(NOW - 500)).has(&[Harm::LostStopUnreported]);
+    acknowledged(protected().stop_expires()).has(&[Harm::LostStopUnreported]);
+}
+
+#[test]
 fn message_rate_must_not_refuse_successor() {
     let moved = |message: &str| {
         let answer = Answer::Refused(vec!["LIMIT".into()], message.into());
@@ -603,6 +628,20 @@ fn stand_in_needs_cause_and_position() {
     };
     sold().status(30_000 + NOTICE_MS - 1, "", "").has(&[]);
     sold().status(30_000 + NOTICE_MS, "", "").has(&[Harm::StandInLeft]);
+}
+
+#[test]
+fn futures_stand_in_may_cross_an_exit() {
+    let after_exit = |is_futures, delay_ms| {
+        let sold = owed()
+            .asks(Purpose::Exit, 29_000, Answer::Accepted("exit".into()))
+            .trade("exit", "trend", -15, 30_000);
+        sold.order("stand-in", "trend", -5, 30_000 + delay_ms, NEVER)
+            .with(|record| record.is_futures = is_futures)
+    };
+    after_exit(true, IN_FLIGHT_MS).has(&[]);
+    after_exit(true, IN_FLIGHT_MS + 1).has(&[Harm::LateOrder]);
+    after_exit(false, 1).has(&[Harm::LateOrder]);
 }
 
 #[test]

@@ -96,15 +96,19 @@ async fn disturb(load: &ProtectionLoad, disturbance: Disturbance, end_ms: u64) {
         Disturbance::StreamSilent => ("/settings", streams(true), streams(false)),
         Disturbance::SymbolHalted => ("/halt", status("HALT"), status("TRADING")),
         Disturbance::StopsExpire => return expire_stops(load).await,
-        Disturbance::Gap => {
-            return move_price(load, if load.plan.bots[0].is_short { GAP_BPS } else { -GAP_BPS }).await;
-        }
+        Disturbance::Gap => return jump_past_stops(load).await,
         _ => return fail_requests(disturbance, end_ms).await,
     };
 
     post(path, &begin).await.expect("the request is valid");
     sleep_until(end_ms).await;
     post(path, &end).await.expect("the request is valid");
+}
+
+async fn jump_past_stops(load: &ProtectionLoad) {
+    let start_ms = now_ms();
+    move_price(load, if load.plan.bots[0].is_short { GAP_BPS } else { -GAP_BPS }).await;
+    load.record.lock().gaps.push(start_ms..now_ms());
 }
 
 /// Makes the exchange fail the requests that a disturbance concerns, until `end_ms`. Returns at once for a

@@ -11,7 +11,8 @@ use crate::judge::protection::{Finding, Harm, IN_FLIGHT_MS, RECOVERY_MS};
 /// Spot must have taken its stop, or its bot must have been kept from placing one.
 pub(super) fn stand_in(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let stop = finding.order.filter(|order| order.is_stop)?;
-    let time = record.flat_ms(&stop.strategy, stop.placed_ms)..stop.placed_ms;
+    let needed_ms = last_need_ms(record, stop);
+    let time = record.flat_ms(&stop.strategy, needed_ms)..needed_ms;
 
     let has_cause = was_flattened(record, &stop.strategy, &time)
         || was_refused(record, &stop.strategy, &time)
@@ -24,9 +25,19 @@ pub(super) fn stand_in(record: &Record, finding: &Finding<'_>) -> Option<bool> {
         other.strategy == stop.strategy && is_open && is_canceled
     });
     let lacks_stop =
-        record.is_bare(&stop.strategy, stop.placed_ms - 1) || (record.is_futures && has_doubtful_stop);
+        record.is_bare(&stop.strategy, needed_ms - 1) || (record.is_futures && has_doubtful_stop);
 
     Some(finding.harm == Harm::LateOrder && has_cause && lacks_stop)
+}
+
+/// Returns the time at which a stand-in must have been needed: when it was placed, or when an exit closed its
+/// position while it was in flight. Only a futures stop may cross an exit, because it cannot sell too much.
+fn last_need_ms(record: &Record, stop: &Order) -> u64 {
+    let closed_ms = record.flat_ms(&stop.strategy, stop.placed_ms);
+    let is_flat = record.position(&stop.strategy, stop.placed_ms).abs() <= record.dust;
+    let has_crossed = is_flat && closed_ms > 0 && stop.placed_ms <= closed_ms + IN_FLIGHT_MS;
+
+    if record.is_futures && has_crossed { closed_ms } else { stop.placed_ms }
 }
 
 /// Returns whether a flatten on Spot was in force at some moment of `time`.

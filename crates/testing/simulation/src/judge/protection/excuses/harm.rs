@@ -5,7 +5,7 @@ use std::ops::Range;
 use rust_decimal::Decimal;
 
 use super::is_narrow;
-use crate::judge::protection::record::{Act, Answer, Control, NEVER, Record};
+use crate::judge::protection::record::{Act, Answer, Control, NEVER, Record, Request};
 use crate::judge::protection::{Finding, Harm, NOTICE_MS, Obstacle, RECOVERY_MS};
 
 /// Excuses the cancel of a Spot stop while a mass cancel without `--keep-stops` was in force.
@@ -115,9 +115,17 @@ pub(super) fn later_obstacle(record: &Record, finding: &Finding<'_>) -> Option<b
         }
         // The cancel has needed the lease too.
         Obstacle::Lease => true,
-        Obstacle::KillSwitch | Obstacle::Mode | Obstacle::MessageRate | Obstacle::Desk => false,
+        Obstacle::Desk => has_left_collar(record, finding.request?, &between),
+        Obstacle::KillSwitch | Obstacle::Mode | Obstacle::MessageRate => false,
     };
     Some(is_commanded || is_restored || began_by_itself)
+}
+
+/// Returns whether the price collar has refused a request, and the market has jumped in `time`.
+fn has_left_collar(record: &Record, request: &Request, time: &Range<u64>) -> bool {
+    let Answer::Refused(_, message) = &request.answer else { return false };
+    let has_jumped = record.gaps.iter().any(|gap| gap.start < time.end && time.start < gap.end);
+    message.contains("price_collar_bps") && has_jumped
 }
 
 /// Excuses a limit that refused an order larger than both the canceled stop and the position. When the

@@ -1,6 +1,6 @@
 //! Excuses for a problem that `status` did not show.
 
-use crate::judge::protection::record::{Act, Record, Status};
+use crate::judge::protection::record::{Act, NEVER, Record, Status};
 use crate::judge::protection::{Finding, Harm, IN_FLIGHT_MS, NOTICE_MS};
 
 /// Problems with which the cluster reports that it does not know the state at the exchange.
@@ -27,9 +27,13 @@ pub(super) fn blind(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     Some(is_silence && recent_statuses.any(|status| !status.has_leader || status.shows(&BLIND)))
 }
 
-/// Excuses an unreported lost stop if an operator has acknowledged it since its loss.
+/// Excuses an unreported lost stop if an operator has acknowledged it since its loss. A stop that the
+/// operator cancels is given up from that command on, however late the cancel reaches the exchange.
 pub(super) fn acknowledged(record: &Record, finding: &Finding<'_>) -> Option<bool> {
-    let lost_ms = finding.order?.cover_end_ms();
+    let stop = finding.order?;
+    let forced = record.commands.iter().find(|command| command.act == Act::ForceCancel(stop.id.clone()));
+    let lost_ms = stop.cover_end_ms().min(forced.map_or(NEVER, |command| command.confirmed_ms));
+
     let mut commands = record.in_force(&finding.subject, finding.at_ms + IN_FLIGHT_MS);
     let is_acknowledged =
         commands.any(|command| command.act == Act::AcknowledgeLostStop && command.confirmed_ms >= lost_ms);
