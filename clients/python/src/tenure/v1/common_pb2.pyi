@@ -14,7 +14,7 @@ A refused call carries a google.rpc.ErrorInfo with the domain "tenure" and one o
 | UNAVAILABLE         | NOT_LEADER         | only the leader answers this call: use another node                           |
 | UNKNOWN             | OUTCOME_UNKNOWN    | the write may have been executed: repeat it under the same request_id         |
 | RESOURCE_EXHAUSTED  | LIMIT              | a queue is full, or a limit is reached: see the message                       |
-| RESOURCE_EXHAUSTED  | DISK_LOW           | the disks are almost full: only renewals and calls that free space pass       |
+| RESOURCE_EXHAUSTED  | DISK_LOW           | the disks are almost full: entries and other new data are refused             |
 | RESOURCE_EXHAUSTED  | FULL               | the order store is full, or too many switches are set                         |
 | INVALID_ARGUMENT    | INVALID            | the request is malformed: the message names the field                         |
 | INVALID_ARGUMENT    | INVALID_ORDER      | a field of the order is invalid: the message names it                         |

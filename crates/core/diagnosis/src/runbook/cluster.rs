@@ -21,8 +21,8 @@ pub(super) const RUNBOOKS: &[Runbook] = &[
                   orders and stops stay at the exchange, and can still be filled. But on a futures account \
                   with a countdown, the exchange cancels them.",
         steps: &[
-            "Start one more node with `systemctl start tenure`, or repair the network between two nodes. \
-             Nothing is lost then.",
+            "Start nodes with `systemctl start tenure` until a majority runs, or repair the network between \
+             them. Nothing is lost then.",
             "If that takes long, stop the bots, and run `tenure venue cancel-all --break-glass \
              --keep-stops` on a node's machine. It cancels the open orders without the cluster, and leaves \
              the stops.",
