@@ -71,10 +71,12 @@ fn obstacles_to_successor(
     reasons.extend(desk.disagreement());
 
     // The log does not know the bot of a restored stop, so the switches of every possible one count.
-    if reasons.is_empty() && stop.is_external() && !stop.is_by_hand() {
+    let has_unknown_bot =
+        (stop.is_external() && !stop.is_by_hand()) || desk.stands_in_for_unknown_trader(stop);
+    if reasons.is_empty() && has_unknown_bot {
         reasons = risk.switches_against_unknown_bot(key);
 
-        // An adopted stop has a strategy, so only its trader is unknown.
+        // An adopted stop and its stand-in have a strategy, so only their trader is unknown.
         let is_on_trader = |reason: &Reason| {
             matches!(reason, Reason::Killed(Scope::Trader) | Reason::Mode(Scope::Trader, _))
         };

@@ -180,6 +180,12 @@ impl DeskView<'_> {
         }))
     }
 
+    /// Returns whether the cluster has placed a stop in the place of one whose trader it does not know.
+    pub(crate) fn stands_in_for_unknown_trader(self, stop: &Order) -> bool {
+        let lacks_trader = stop.intent().is_some_and(|intent| intent.trader.as_str() == TRADER);
+        self.clock.level >= level::STAND_IN_STOPS && stop.is_closing && lacks_trader
+    }
+
     /// Returns the market order that closes a part of a strategy's position; `None` for a position of another
     /// holder.
     pub(crate) fn closing_intent(
