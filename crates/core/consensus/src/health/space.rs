@@ -45,8 +45,9 @@ impl VoterSpace {
     }
 }
 
-/// Returns whether a command is accepted although space is short: it needs no more, or it protects a position.
-/// A bot cancels its stop before it places the next one or its sale, so those must pass where the cancel does.
+/// Returns whether a command is accepted although space is short: it needs no more, or it protects a
+/// position. A bot cancels its stop before it places the next one or its sale, so those must pass where the
+/// cancel does.
 pub(crate) fn passes_while_short(state: &State, action: &Action) -> bool {
     // The retry of an order must learn that the order exists.
     let is_known_order =
@@ -55,6 +56,8 @@ pub(crate) fn passes_while_short(state: &State, action: &Action) -> bool {
     action.frees_space()
         || is_known_order
         || status::starts_bot(state.desk(), action)
+        // A successor that starts from an older state would move the stop back.
+        || status::saves_bot_state(state.desk(), action)
         || status::submits_stop(state.desk(), action)
         || status::submits_exit(state.desk(), action)
 }

@@ -9,7 +9,7 @@ use domain::orders::command::{Authority, Cancel, OrderAction, OrderAnswer};
 use domain::orders::order::Sender;
 use domain::orders::{OrderType, PositionSide, Side};
 use domain::trading::command::{Adjustment, TradingAction};
-use domain::{Action, Answer, LeaseName, NodeId};
+use domain::{Action, Answer, BotAction, LeaseName, NodeId, StateChange, StateWrite};
 use testing::cluster::{Cluster, audit, key};
 use testing::desk::name;
 use tokio::time::{sleep, timeout};
@@ -160,10 +160,17 @@ async fn low_disk_traps_no_position() {
     assert!(is_refused(submission("direct", 5, token)).await, "a purchase is an entry");
 
     // The bot moves its stop.
-    let by = Authority::Lease { lease: LeaseName::new("desk").expect("a name"), token };
+    let lease = LeaseName::new("desk").expect("a name");
+    let by = Authority::Lease { lease: lease.clone(), token };
     let cancel = Cancel { order: stop, sender: Sender::Bot, by, wall_ms: None };
     order(&cluster, leader, OrderAction::Cancel(cancel)).await;
     authorized(&order(&cluster, leader, sale(6, Some("101"))).await);
+
+    // Its successor must learn of that.
+    let change = StateChange([("stop".into(), Some(b"101".as_slice().into()))].into());
+    let write = StateWrite { lease, token, guard: None, clear: None, change, claimed: Vec::new() };
+    let saved = cluster.propose(leader, Action::Bot(Box::new(BotAction::WriteState(write)))).await;
+    assert!(!matches!(saved.answer, Answer::Refused(_)), "{saved:?}");
 }
 
 #[tokio::test(start_paused = true)]
