@@ -136,9 +136,9 @@ impl Client {
     /// Like [`Client::call_any`], for a call that must outlast a failover: it is repeated until a node
     /// answers or refuses it. The call must read, or run only once because of its [`request_id`].
     ///
-    /// After `retry_deadline` the call ends as soon as every node has certainly not executed it. After
-    /// `limit` its outcome is unknown. If a node hung, it can still execute a write once the request id is
-    /// forgotten.
+    /// After `retry_deadline`, or with `DISK_LOW`, the call ends as soon as every node has certainly not
+    /// executed it. After `limit` its outcome is unknown. If a node hung, it can still execute a write once
+    /// the request id is forgotten.
     pub async fn call_until<T, F, Fut>(
         &self,
         retry_deadline: Instant,

@@ -10,7 +10,7 @@ use tonic::{Response, Status};
 
 use super::Nodes;
 use crate::limits::{HEDGE_AFTER, REPEAT_PAUSE};
-use crate::{Channel, Error};
+use crate::{Channel, Error, Reason};
 
 impl Nodes {
     /// Sends a call to the nodes as [`Self::hedged`] does, and again to those that fail it. The caller needs
@@ -35,7 +35,10 @@ impl Nodes {
         loop {
             let is_unknown = matches!(failed, Some(Error::Unknown { .. }));
             let is_first_round = failures + pending.len() < self.channels.len();
-            let may_send = !idle.is_empty() && (is_unknown || is_first_round || next_at < retry_deadline);
+            // No failover cures a low disk, and a bot that waits for its entry cannot tend its stops.
+            let is_lasting = failed.as_ref().is_some_and(|error| error.reason() == Some(Reason::DiskLow));
+            let may_retry = next_at < retry_deadline && !is_lasting;
+            let may_send = !idle.is_empty() && (is_unknown || is_first_round || may_retry);
 
             tokio::select! {
                 biased;

@@ -392,6 +392,17 @@ fn repeat(client: Client, retry_time: Duration) -> JoinHandle<Result<v1::SubmitR
 }
 
 #[tokio::test(start_paused = true)]
+async fn repeated_call_does_not_wait_for_disk_space() {
+    let (client, [mut first, mut second]) = cluster();
+    let submitted = repeat(client, Duration::from_secs(3_600));
+    first.expect("Submit").await.refuse(Reason::DiskLow);
+    second.expect("Submit").await.refuse(Reason::DiskLow);
+
+    assert_eq!(submitted.await.unwrap().unwrap_err().reason(), Some(Reason::DiskLow));
+    assert!(first.is_unasked());
+}
+
+#[tokio::test(start_paused = true)]
 async fn repeated_call_outlasts_an_election() {
     let (client, [mut silent, mut second]) = cluster();
     let submitted = repeat(client, Duration::from_secs(3_600));
