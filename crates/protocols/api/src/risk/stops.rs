@@ -71,8 +71,9 @@ pub(super) fn lost(state: &State, position: &PositionKey, cause: LostStop) -> De
     )
 }
 
-/// Returns whether an operator should leave a stop to its bot at first. Most bots replace a missing stop within
-/// seconds. But nobody must wait if the bot has failed at that already, or if the market has passed the stop.
+/// Returns whether an operator should leave a stop to its bot at first. Most bots replace a missing stop
+/// within seconds. But nobody must wait if the bot has failed at that already, or if the market has passed
+/// the stop.
 fn may_be_replaced(state: &State, position: &PositionKey, end: StopEnd) -> bool {
     let strategy = position.holder.strategy().and_then(|id| state.trading().configuration.strategy(id));
     let has_bot = strategy.is_some_and(|strategy| standby::is_active(state, strategy));
@@ -114,9 +115,14 @@ pub(super) fn too_large(state: &State, position: &PositionKey, order: OrderId) -
 
 pub(super) fn failing_exits(state: &State, position: &PositionKey, cause: &str) -> Description {
     let strategy = position.holder.strategy().map_or("", |strategy| strategy.as_str());
+    let held = state.trading().held(position).absolute();
+    let remedy =
+        outside::with_flatten(state, strategy, "remove that cause, or close the strategy's positions");
+
+    // A limit is right to refuse more than the position, and must then stay.
     (
         format!("the exits of {} keep failing: {cause}", named(position)),
-        outside::with_flatten(state, strategy, "remove that cause, or close the strategy's positions"),
+        format!("if the bot asks for more than its {held}, correct its trade; otherwise {remedy}"),
     )
 }
 
