@@ -11,7 +11,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
 use super::{Release, program, results};
-use crate::run::{cargo, crate_directories, output, quietly, root, target};
+use crate::run::{cargo, output, quietly, repository_files, root, target};
 use crate::tools;
 
 /// File with the licences in the package and in the archive.
@@ -53,15 +53,12 @@ pub(super) fn list(release: &Release) -> Result<PathBuf> {
 /// Removes the file of this name that cargo-cyclonedx has written beside each manifest of the workspace.
 /// Returns the text of the program's.
 fn take_sbom_of_program(name: &str) -> Result<String> {
-    let mut crates = vec![root().join("tests")];
-    crates.extend(crate_directories()?);
-
     let mut sbom = None;
-    for written in crates.iter().map(|directory| directory.join(name)).filter(|file| file.exists()) {
-        if written.starts_with(root().join("crates/tenure")) {
-            sbom = Some(std::fs::read_to_string(&written)?);
+    for (written, text) in repository_files()?.into_iter().filter(|(path, _)| path.ends_with(name)) {
+        if Path::new(&written).starts_with("crates/tenure") {
+            sbom = Some(text);
         }
-        std::fs::remove_file(written)?;
+        std::fs::remove_file(root().join(written))?;
     }
     sbom.context("cargo cyclonedx wrote no SBOM for crates/tenure")
 }
