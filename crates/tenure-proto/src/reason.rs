@@ -81,8 +81,7 @@ reasons! {
     /// A limit of the desk is exceeded, or the node is overloaded.
     /// * Next: Wait if the refusal has a retry time, otherwise change the order. See docs/reasons.md#limit.
     Limit = "LIMIT", ResourceExhausted;
-    /// The disks of the cluster are almost full. Only renewals, stops, exits and requests that free space
-    /// pass.
+    /// The disks of the cluster are almost full. New data is refused, but stops and exits pass.
     /// * Next: Free disk space on the nodes that `tenure status` names.
     DiskLow = "DISK_LOW", ResourceExhausted;
     /// The state or the data of this node is faulty.
