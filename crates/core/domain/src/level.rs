@@ -26,13 +26,14 @@ use std::fmt;
 pub struct FeatureLevel(pub u32);
 
 /// First version of the program that can read each level.
-const FIRST_VERSIONS: [(FeatureLevel, &str); 6] = [
+const FIRST_VERSIONS: [(FeatureLevel, &str); 7] = [
     (FeatureLevel(3), "0.1.0"),
     (FeatureLevel(4), "0.2.0"),
     (FeatureLevel(5), "0.3.0"),
     (FeatureLevel(6), "0.4.0"),
     (FeatureLevel(7), "0.5.0"),
     (FeatureLevel(8), "0.6.0"),
+    (FeatureLevel(9), "0.7.0"),
 ];
 
 impl FeatureLevel {
@@ -40,7 +41,7 @@ impl FeatureLevel {
     pub const UNRECORDED: Self = Self(3);
 
     /// Newest level that this build can read.
-    pub const NEWEST: Self = Self(8);
+    pub const NEWEST: Self = Self(9);
 
     /// Returns the oldest version that can read this level, or `None` for a level that this build does not
     /// know: the data itself names its version then.
