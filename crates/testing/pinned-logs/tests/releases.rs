@@ -23,15 +23,15 @@ fn replay(source: &str) -> BTreeSet<u32> {
 
 #[test]
 fn golden_scripts_give_pinned_results() {
-    assert!(replay("scripts").is_superset(&[3, 4, 5, 6, 7].into()));
+    assert!(replay("scripts").is_superset(&[3, 4, 5, 6, 7, 8].into()));
 }
 
 #[test]
 fn risk_checker_gives_pinned_results() {
-    assert!(replay("risk-checker").is_superset(&[5, 6, 7].into()));
+    assert!(replay("risk-checker").is_superset(&[5, 6, 7, 8].into()));
 }
 
 #[test]
 fn simulation_gives_pinned_results() {
-    assert!(replay("simulation").is_superset(&[6, 7].into()));
+    assert!(replay("simulation").is_superset(&[6, 7, 8].into()));
 }

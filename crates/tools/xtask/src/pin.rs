@@ -20,27 +20,35 @@ const RECORDINGS: &str = "TENURE_RECORDINGS";
 const SCRIPTS: [&str; 2] = ["scripts::", "desk_log::"];
 
 /// Desks of the risk checker, at each feature level that they have, and the seeds of each.
-const RISK_DESKS: [&str; 5] = [
+const RISK_DESKS: [&str; 7] = [
     "--market spot --level 5",
     "--market spot --level 6",
     "--market spot --level 7",
+    "--market spot --level 8",
     "--market futures --level 6",
     "--market futures --level 7",
+    "--market futures --level 8",
 ];
 const RISK_SEEDS: u64 = 6;
 
-/// Runs of the simulation. They are few, because each has thousands of commands.
-const SIMULATION_RUNS: [&str; 10] = [
+/// Runs of the simulation. They are few, because each has thousands of commands. Those of protection
+/// have both kinds of desk, stand-in stops, and sales by hand.
+const SIMULATION_RUNS: [&str; 15] = [
     "--seed 1",
     "--seed 2",
     "--protection --level 6 --seed 1",
     "--protection --level 6 --seed 2",
+    "--protection --level 7 --seed 1",
     "--protection --seed 1",
     "--protection --seed 2",
-    "--protection --seed 3",
-    "--protection --seed 4",
-    "--protection --seed 5",
     "--protection --seed 6",
+    "--protection --seed 13",
+    "--protection --seed 16",
+    "--protection --seed 30",
+    "--protection --seed 44",
+    "--protection --seed 76",
+    "--protection --seed 89",
+    "--protection --seed 102",
 ];
 
 pub(crate) fn pin(version: &str) -> Result<bool> {

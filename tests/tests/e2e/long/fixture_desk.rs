@@ -50,7 +50,7 @@ const REPORTS: [(&str, &str, &str); 11] = [
 const CLOSED: [&str; 5] = ["filled", "canceled", "expired", "rejected", "never-sent"];
 
 /// Commands whose output is recorded.
-const QUESTIONS: [&str; 16] = [
+const QUESTIONS: [&str; 17] = [
     "config show",
     "kill-switch show",
     "mode show",
@@ -67,6 +67,7 @@ const QUESTIONS: [&str; 16] = [
     "reconcile findings",
     "lease state list account3",
     "lease state list account4",
+    "election list",
 ];
 
 /// Trader whose orders are held by a kill switch.
@@ -93,10 +94,12 @@ pub(crate) async fn example_of(program: &Path) -> Result<String> {
     Ok(Cli::new(&[]).with_binary(program).run(&["desk", "schema"]).await?.expect(0, "")?.stdout)
 }
 
-/// Stops one trader, one symbol and, for a while, one venue.
+/// Stops two traders, one symbol and, for a while, one venue. It also declares an election.
 pub(crate) async fn set_switches(cli: &Cli) -> Result<()> {
     run(cli, &format!("kill-switch engage --scope trader:{STOPPED} --yes --reason drill")).await?;
     run(cli, "mode set reduce-only --scope symbol:ETHUSDT --yes --reason drill").await?;
+    run(cli, "stop --scope trader:frank --yes --reason drill").await?;
+    run(cli, "election add elected --counter elected:fence --reason drill").await?;
     run(cli, "breaker trip sim --yes --reason drill").await?;
     run(cli, "breaker reset sim --reason over").await?;
     Ok(())
@@ -179,6 +182,8 @@ pub(crate) async fn record_output(file: NodeFile, cli: &Cli, expected: &mut Expe
     keep_day_figures(&mut overview.json);
     expected.day =
         Some(TradingDay { wall_s, positions: ask("position list").await?, routes: vec![overview] });
+
+    expected.routes.push(Fetched::get(&node.file, "/api/v1/journal?account=main".into()).await?);
 
     // The period ends before the last kill: the outage that follows lasts until the directory is opened.
     let past = format!("/api/v1/availability?from_ms=0&to_ms={}", (wall_s - LAST_ENTRY_AGE_S_MAX) * 1000);

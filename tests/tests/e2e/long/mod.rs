@@ -5,6 +5,7 @@ mod alerts;
 mod clients;
 mod differential;
 mod fixture;
+mod fixture_backup;
 mod fixture_books;
 mod fixture_desk;
 mod fixture_futures;

@@ -5,6 +5,7 @@
 
 mod administration;
 mod futures;
+mod halts;
 mod http;
 mod standby;
 
@@ -35,7 +36,8 @@ fn replies_of_released_build_are_recorded() {
         let requests = Recording {
             before_init: Conversation { http: http::before_init(), redis: parse(REDIS_BEFORE_INIT)? },
             active: Conversation {
-                http: [http::all(), futures::all(), standby::all(), administration::all()].concat(),
+                http: [http::all(), futures::all(), standby::all(), halts::all(), administration::all()]
+                    .concat(),
                 redis: parse(REDIS)?,
             },
         };

@@ -21,8 +21,12 @@ mod written_for_0_4_0;
 #[path = "../../../../fixtures/clients/0.5.0/standby.rs"]
 mod written_for_0_5_0;
 
+#[allow(dead_code, clippy::needless_update, reason = "as above")]
+#[path = "../../../../fixtures/clients/0.6.0/halt.rs"]
+mod written_for_0_6_0;
+
 const PROGRAMS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/clients");
-const PYTHON_PROGRAMS: [&str; 2] = ["0.4.0/desk.py", "0.5.0/standby.py"];
+const PYTHON_PROGRAMS: [&str; 3] = ["0.4.0/desk.py", "0.5.0/standby.py", "0.6.0/halt.py"];
 
 #[test]
 #[ignore = "heavy; see `cargo xtask --help`"]

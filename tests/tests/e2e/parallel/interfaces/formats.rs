@@ -422,7 +422,7 @@ fn as_json(reply: &Reply) -> Result<Value> {
 }
 
 /// Returns the first recorded value that an output no longer has. Later builds may add fields.
-fn first_missing(found: &Value, recorded: &Value) -> Option<String> {
+pub(super) fn first_missing(found: &Value, recorded: &Value) -> Option<String> {
     let rule = |object: &Value, key: &str| match key {
         "reason" => Rule::of_reason(object),
         // The value of a lease's state grows older while the node runs.

@@ -9,3 +9,4 @@ mod people;
 mod python;
 mod readme;
 pub(crate) mod recorded_replies;
+pub(crate) mod released_backup;
