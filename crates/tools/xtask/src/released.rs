@@ -12,11 +12,12 @@ use crate::run::{cargo, quietly, root, succeeds, target};
 use crate::runner::Environment;
 
 /// Commit of the last release, whose nodes must agree with those of this build.
-const COMMIT: &str = "de10970c";
+const COMMIT: &str = "59dd6c19";
 
 /// Programs for the Rust clients of the releases, beside the last release's own example.
 const DESK_PROGRAM: &str = "tests/fixtures/clients/0.4.0/desk.rs";
 const STANDBY_PROGRAM: &str = "tests/fixtures/clients/0.5.0/standby.rs";
+const HALT_PROGRAM: &str = "tests/fixtures/clients/0.6.0/halt.rs";
 
 /// Builds the program `tenure` of the release, and returns its path.
 pub(crate) fn program() -> Result<PathBuf> {
@@ -38,6 +39,7 @@ pub(crate) fn clients() -> Result<Environment> {
         ("bot", sources.join("crates/tenure-client/examples/bot.rs")),
         ("desk", root().join(DESK_PROGRAM)),
         ("standby", root().join(STANDBY_PROGRAM)),
+        ("halt", root().join(HALT_PROGRAM)),
     ];
 
     let mut built = build_with(&sources, "released", &programs)?;

@@ -15,7 +15,7 @@ const MANUAL: &str = include_str!("../../../../../docs/upgrading.md");
 fn manual_shows_real_output() {
     suite::long("TENURE_RELEASED", |released| async move {
         let released = PathBuf::from(released);
-        let builds = BTreeMap::from([("tenure-0.5.0", released.clone()), ("tenure-0.6.0", suite::binary())]);
+        let builds = BTreeMap::from([("tenure-0.6.0", released.clone()), ("tenure-0.7.0", suite::binary())]);
 
         // The test of the package runs the playbook.
         let by_hand = sections(MANUAL).into_iter().filter(|(title, _)| *title != "With Ansible");

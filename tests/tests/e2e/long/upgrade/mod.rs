@@ -83,8 +83,8 @@ const SECOND_LOAD: u64 = 1_000_000;
 const SYMBOLS: usize = 6;
 
 /// Version of the last release, and its newest feature level.
-const RELEASED_VERSION: &str = "0.5.0";
-const RELEASED_LEVEL: u32 = 7;
+const RELEASED_VERSION: &str = "0.6.0";
+const RELEASED_LEVEL: u32 = 8;
 
 /// Whether finishing the upgrade raises the feature level. Otherwise the way back stays open.
 const RAISES_LEVEL: bool = wire::FORMAT_VERSION > RELEASED_LEVEL;
