@@ -1,7 +1,10 @@
 //! Seeded random numbers. Everything random in a run comes from one printed seed, so that a failed run can be
 //! repeated.
 
+use std::env;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use anyhow::{Context, Result};
 
 /// Random number generator (splitmix64).
 #[derive(Clone, Debug)]
@@ -10,6 +13,16 @@ pub struct Rng(u64);
 impl Rng {
     pub fn new(seed: u64) -> Self {
         Self(seed)
+    }
+
+    /// Returns the seed in an environment variable. Without one it is the same in every run, so that CI draws
+    /// no lots, and new only in a whole test run.
+    pub fn seed_in(variable: &str) -> Result<u64> {
+        match env::var(variable) {
+            Ok(seed) => seed.parse().with_context(|| format!("{variable}={seed}")),
+            Err(_) if env::var_os("TENURE_WHOLE").is_some() => Ok(Self::any_seed()),
+            Err(_) => Ok(1),
+        }
     }
 
     /// Returns a new seed from the wall clock, short enough to be typed.

@@ -84,6 +84,8 @@ pub(crate) enum Task {
     Sim(Sim),
     /// Check the risk rules with random traders, beside a model of the books
     Risk(Risk),
+    /// Run fresh seeds of all simulations and checkers (45 minutes); each that fails joins the fixed ones
+    Seeds,
     /// Fuzz the parsers: Redis protocol, log recovery, snapshots, backup files, answers of the exchange
     Fuzz {
         /// Run only this target
@@ -232,7 +234,7 @@ pub(crate) enum Task {
     /// Install the program with `cargo install --git`, and flood its nodes with scripts that loop and
     /// allocate (15 minutes)
     Installed,
-    /// Write a data directory and a set-up folder, with which later builds must work
+    /// Write a data directory, the backup of a trading desk and a set-up folder, with which later builds must work
     Fixture {
         /// Number of the format that the release writes
         format: u32,
@@ -286,8 +288,7 @@ pub(crate) struct Sim {
     /// Run only seeds that have a futures account, and none of those that once failed
     #[arg(long, requires = "seeds")]
     pub(crate) futures: bool,
-    /// Judge what becomes of positions and their stops, under an operator, long faults and restores; seeds
-    /// begin at 1
+    /// Judge what becomes of positions and their stops, under an operator, long faults and restores
     #[arg(long, conflicts_with_all = ["futures", "planted"])]
     pub(crate) protection: bool,
     /// Hold the journal, the balances and the profit to the exchange's ledger

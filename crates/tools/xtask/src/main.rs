@@ -28,6 +28,7 @@ mod risk;
 mod rules;
 mod run;
 mod runner;
+mod seeds;
 mod sim;
 mod site;
 mod structure;
@@ -100,6 +101,7 @@ fn dispatch(task: Task) -> Result<bool> {
         }
         Task::Sim(Sim { seeds: Some(count), from, .. }) => sim::sim(&sim::build()?, count, from),
         Task::Sim(Sim { planted, .. }) => planted::search(planted.flatten()),
+        Task::Seeds => seeds::run_fresh(),
         Task::Risk(options) => risk::risk(&options),
         Task::Differential { steps, seed } => on_request::differential(steps, seed),
         Task::Fuzz { target, seconds } => fuzz::fuzz(target.as_deref(), seconds),

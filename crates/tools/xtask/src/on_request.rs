@@ -11,7 +11,7 @@ use anyhow::{Result, bail, ensure};
 use crate::profile::{self, Profile, cargo_workspace};
 use crate::run::{cargo, existing, output, quietly, root, succeeds, target};
 use crate::runner::{END_TO_END, Environment};
-use crate::{compatibility, libraries, released, test, test_tools, tools};
+use crate::{compatibility, libraries, released, seeds, test, test_tools, tools};
 
 /// Tests of `cargo xtask upgrade`, the longest last.
 const UPGRADE_TESTS: [&str; 7] = [
@@ -54,7 +54,7 @@ pub(crate) fn power(program: &Path, cuts: u64, seed: Option<u64>) -> Result<bool
     check_disks()?;
     profile::build(&[])?;
     let mut environment = power_environment(cuts);
-    environment.extend(seed.map(|seed| ("TENURE_POWER_SEED", seed.to_string().into())));
+    environment.push(("TENURE_POWER_SEED", seed.unwrap_or_else(seeds::any).to_string().into()));
     run_test(program, POWER_TEST, environment)
 }
 
@@ -197,12 +197,13 @@ pub(crate) fn clients() -> Result<bool> {
     Ok(run("clients::all_library_locks_survive_leader_kills", environment)? && compatibility::fix()?)
 }
 
-/// Writes a data directory and a set-up folder, with which later builds must work. Uses the present build
-/// unless the binary of the release is given.
+/// Writes a data directory, the backup of a trading desk and a set-up folder, with which later builds must
+/// work. Uses the present build unless the binary of the release is given.
 pub(crate) fn fixture(number: u32, released: Option<&Path>) -> Result<bool> {
     let program = released.map_or_else(|| Profile::Release.program(), existing)?;
     let environment = vec![("TENURE_FIXTURE", number.to_string().into())];
     Ok(run_on(&program, "fixture::fixture_of_present_format_is_written", environment.clone())?
+        && run_on(&program, "fixture_backup::backup_of_trading_desk_is_written", environment.clone())?
         && run_on(&program, "fixture_setup::setup_folder_of_release_is_written", environment)?)
 }
 

@@ -9,10 +9,11 @@ use planted::Bug;
 
 use crate::args::Risk;
 use crate::profile::{self, Profile};
-use crate::run::succeeds;
-use crate::sim;
+use crate::seeds::{FIRST_FIXED, Regressions, of_the_code};
 
 pub(crate) const PROGRAM: &str = "risk-checker";
+
+const REGRESSIONS: Regressions = Regressions("crates/testing/risk-checker/seeds.txt");
 
 /// Number of seeds in a test run: the fewest with which the checker demands that every probe has applied.
 /// They take about a minute of CPU time.
@@ -35,16 +36,21 @@ pub(crate) fn risk(options: &Risk) -> Result<bool> {
 }
 
 /// Runs the part of `cargo xtask test`, which has built the checker. Returns whether the seeds passed, and
-/// whether the planted bugs were found.
-pub(crate) fn test() -> Result<Vec<bool>> {
+/// whether the planted bugs were found. Without `first` the seeds follow the committed code.
+pub(crate) fn test(first: Option<u64>) -> Result<Vec<bool>> {
     let program = Profile::Dev.directory().join(PROGRAM);
-    Ok(vec![check(&program, &Risk::default())?, find_planted_bugs(&program)?])
+
+    let mut have_passed = check(&program, &Risk { from: first, ..Risk::default() })?;
+    for seed in REGRESSIONS.read()? {
+        have_passed &= check(&program, &Risk { seed: Some(seed), ..Risk::default() })?;
+    }
+    Ok(vec![have_passed, find_planted_bugs(&program)?])
 }
 
 /// Runs one seed or a range of them. Returns whether none breaks a risk rule.
 fn check(program: &Path, options: &Risk) -> Result<bool> {
     // Without an option, the committed source code determines the first seed.
-    let first = options.seed.or(options.from).map_or_else(sim::of_the_code, Ok)?;
+    let first = options.seed.or(options.from).map_or_else(of_the_code, Ok)?;
     let seeds = if options.seed.is_some() { 1 } else { options.seeds.unwrap_or(SEEDS) };
 
     let mut command = Command::new(program);
@@ -60,7 +66,22 @@ fn check(program: &Path, options: &Risk) -> Result<bool> {
         }
     }
     command.args(options.market.iter().flat_map(|market| ["--market", market]));
-    succeeds(&mut command)
+    let output =
+        command.stderr(Stdio::inherit()).output().context("cannot run the checker of the risk rules")?;
+    let printed = String::from_utf8(output.stdout)?;
+    print!("{printed}");
+
+    // A seed repeats its failure in a test run only with the default level and number of steps.
+    if first != FIRST_FIXED && options.level.is_none() && options.steps.is_none() {
+        let violations = printed.lines().filter_map(|line| line.strip_prefix(VIOLATION));
+        REGRESSIONS.add(violations.filter_map(seed_and_kind))?;
+    }
+    Ok(output.status.success())
+}
+
+/// Parses a line about a kind of violation, which begins with that kind and ends with its first seed.
+fn seed_and_kind(violation: &str) -> Option<(u64, &str)> {
+    Some((violation.rsplit(' ').next()?.parse().ok()?, violation.split(' ').next()?))
 }
 
 /// Runs the checker with each planted bug of the risk rules. Returns whether it finds all of them.

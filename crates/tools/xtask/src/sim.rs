@@ -15,16 +15,16 @@ use planted::Bug;
 use serde_json::Value;
 
 use crate::profile;
-use crate::run::{on_every_processor, root, succeeds};
+use crate::run::{on_every_processor, succeeds};
+use crate::seeds::{FIRST_FIXED, Regressions, of_the_code};
 
 pub(crate) const PROGRAM: &str = "simulation";
 
-/// Number of fresh seeds in a test run and in a whole one; each takes about three seconds of CPU time.
+/// Number of fixed seeds in a test run, and of fresh ones in a whole one; each takes about three seconds of CPU time.
 pub(crate) const SEEDS: u64 = 30;
 pub(crate) const SEEDS_WHOLE: u64 = 300;
 
-/// File with seeds that once failed, one a line, with the bug that each found. They always run first.
-const REGRESSIONS: &str = "crates/testing/simulation/seeds.txt";
+const REGRESSIONS: Regressions = Regressions("crates/testing/simulation/seeds.txt");
 
 /// Number of seeds between two progress messages: a few minutes.
 const PROGRESS_SEEDS: usize = 100;
@@ -74,10 +74,12 @@ impl Run {
     }
 }
 
-/// Runs the seeds that once failed, `count` fresh ones from `first` on, and repeats some of them.
+/// Runs the seeds that once failed, `count` others from `first` on, and repeats some of them.
 pub(crate) fn sim(program: &Path, count: u64, first: Option<u64>) -> Result<bool> {
     let first = first.map_or_else(of_the_code, Ok)?;
-    check(program, &regressions(REGRESSIONS)?, &Vec::from_iter(first..first + count), &REFUSALS)
+    let mut old = REGRESSIONS.read()?;
+    old.retain(|seed| !(first..first + count).contains(seed));
+    check(program, &old, &Vec::from_iter(first..first + count), &REFUSALS)
 }
 
 /// Runs the first `count` seeds from `first` on that have a futures account, and repeats some of them.
@@ -115,6 +117,8 @@ fn check(program: &Path, old: &[u64], fresh: &[u64], refusals: &[&str]) -> Resul
             run.seed, run.seed, run.said
         );
     }
+    keep_failures(&REGRESSIONS, &runs, first)?;
+
     let fresh = runs.iter().filter(|run| !old.contains(&run.seed));
     let conclusive = fresh.filter(|run| run.code == Some(0)).count();
     println!("{}", figures(&runs, started));
@@ -129,8 +133,8 @@ fn check(program: &Path, old: &[u64], fresh: &[u64], refusals: &[&str]) -> Resul
         println!("these refusals never occurred, so their checks were not tested: {}", unseen.join(", "));
     }
     println!(
-        "{} fresh seeds from {first} and {} earlier failures: {} failed, {conclusive} fresh ones \
-         conclusive, {} not deterministic",
+        "{} seeds from {first}, of which {conclusive} conclusive, and {} earlier failures: {} failed, {} not \
+         deterministic",
         count,
         old.len(),
         failed.len(),
@@ -153,24 +157,24 @@ pub(crate) fn build() -> Result<PathBuf> {
     profile::binary(PROGRAM)
 }
 
-/// Returns the first seed of the committed code: new for each change in `crates`, and the same for everybody
-/// who runs it.
-pub(crate) fn of_the_code() -> Result<u64> {
-    let tree = Command::new("git").args(["rev-parse", "HEAD:crates"]).current_dir(root()).output();
-    let tree = String::from_utf8(tree.context("cannot run git")?.stdout)?;
-    let digits = tree.get(..12).context("git shows no commit; give a seed")?;
-    Ok(u64::from_str_radix(digits, 16)?)
+/// Adds the runs that have failed to the fixed seeds. A fixed seed that fails is there already.
+fn keep_failures(regressions: &Regressions, runs: &[Run], first: u64) -> Result<()> {
+    let failed = runs.iter().filter(|run| run.failed() && first != FIRST_FIXED);
+    regressions.add(failed.map(|run| (run.seed, run.said.as_str())))
 }
 
-/// Reads a file of seeds that once failed.
-fn regressions(path: &str) -> Result<Vec<u64>> {
-    let text = std::fs::read_to_string(root().join(path))?;
-    let lines = text.lines().filter(|line| !line.is_empty() && !line.starts_with('#'));
-    let seed = |line: &str| {
-        let seed = line.split_whitespace().next().unwrap_or_default();
-        seed.parse().with_context(|| format!("{path}: {line}"))
-    };
-    lines.map(seed).collect()
+/// Returns the seeds that once failed, and then `count` consecutive ones. An older feature level has only the
+/// latter.
+fn with_regressions(
+    regressions: &Regressions,
+    first: u64,
+    count: u64,
+    level: Option<u32>,
+) -> Result<Vec<u64>> {
+    let mut seeds = if level.is_none() { regressions.read()? } else { Vec::new() };
+    seeds.retain(|seed| !(first..first + count).contains(seed));
+    seeds.extend(first..first + count);
+    Ok(seeds)
 }
 
 /// Runs seeds in parallel, one for each processor.

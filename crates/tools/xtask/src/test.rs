@@ -7,7 +7,6 @@
 //!
 //! CI runs `cargo test --workspace` itself, and each [`Part`] that this leaves out.
 
-use std::hash::{BuildHasher, RandomState};
 use std::path::Path;
 use std::process::Command;
 use std::thread::{Scope, ScopedJoinHandle};
@@ -20,7 +19,7 @@ use crate::run::{root, succeeds, target};
 use crate::runner::{END_TO_END, Environment, Runner, Selection};
 use crate::test_tools::{self, Installed, Tool};
 use crate::timing::Timing;
-use crate::{check, fuzz, on_request, planted, risk, sim, tools};
+use crate::{check, fuzz, on_request, planted, risk, seeds, sim, tools};
 
 /// Extent of a test run.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -30,12 +29,19 @@ pub(crate) enum Extent {
     Whole,
 }
 
+impl Extent {
+    /// Returns the first seed of the simulations and checkers; `None` for fresh ones.
+    fn first_seed(self) -> Option<u64> {
+        (self != Self::Whole).then_some(seeds::FIRST_FIXED)
+    }
+}
+
 /// A part of a test run that `cargo test --workspace` leaves out.
 #[derive(Clone, Copy, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Part {
     /// Build everything, and install the foreign clients beside that
     Prepare,
-    /// Run the simulations and the checkers with new seeds, at the lowest priority
+    /// Run the simulations and the checkers with their fixed seeds, at the lowest priority
     Seeds,
     /// Run the tests with foreign clients, the script floods and the power cuts
     Foreign,
@@ -111,7 +117,7 @@ pub(crate) fn test(extent: Extent, filter: Option<&str>, only: Option<Part>, che
             background.push(in_background(scope, "simulation", move || simulate(extent)));
         }
         if is_wanted(Part::Seeds, "risk") {
-            background.push(in_background(scope, "risk checker", risk::test));
+            background.push(in_background(scope, "risk checker", move || risk::test(extent.first_seed())));
         }
         if is_wanted(Part::Seeds, "fuzz") {
             background.push(in_background(scope, "seeds of the fuzz targets", fuzz::try_seeds));
@@ -251,7 +257,7 @@ fn join<T>(thread: ScopedJoinHandle<'_, T>) -> T {
 
 /// Returns the variable that gives the property tests new inputs.
 fn new_seed() -> (&'static str, std::ffi::OsString) {
-    let seed = RandomState::new().hash_one(0);
+    let seed = seeds::any();
     println!("property tests run with PROPTEST_RNG_SEED={seed}");
     ("PROPTEST_RNG_SEED", seed.to_string().into())
 }
@@ -276,10 +282,11 @@ fn simulate(extent: Extent) -> Result<Vec<bool>> {
     let protected =
         if extent == Extent::Whole { sim::protection::SEEDS_WHOLE } else { sim::protection::SEEDS };
     let books = if extent == Extent::Whole { sim::books::SEEDS_WHOLE } else { sim::books::SEEDS };
+    let first = extent.first_seed();
     Ok(vec![
-        sim::sim(&program, seeds, None)?,
-        sim::protection::many(&program, protected, None, None)?,
-        sim::books::many(&program.with_file_name(sim::books::PROGRAM), books, None, None)?,
+        sim::sim(&program, seeds, first)?,
+        sim::protection::many(&program, protected, first, None)?,
+        sim::books::many(&program.with_file_name(sim::books::PROGRAM), books, first, None)?,
         planted::check_common_bugs(&program)?,
     ])
 }

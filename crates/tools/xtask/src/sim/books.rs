@@ -7,16 +7,18 @@ use std::time::Instant;
 
 use anyhow::Result;
 
-use super::{level_flags, of_the_code, print_failures, print_harms, regressions, repeats, run_all, sums};
+use super::{
+    keep_failures, level_flags, print_failures, print_harms, repeats, run_all, sums, with_regressions,
+};
 use crate::profile;
 use crate::run::succeeds;
+use crate::seeds::{Regressions, of_the_code};
 
 pub(crate) const PROGRAM: &str = "books-checker";
 
-/// File with seeds that once failed, one a line, with the bug that each found. They always run first.
-const REGRESSIONS: &str = "crates/testing/books-checker/seeds.txt";
+const REGRESSIONS: Regressions = Regressions("crates/testing/books-checker/seeds.txt");
 
-/// Number of fresh seeds in a test run and in a whole one.
+/// Number of fixed seeds in a test run, and of fresh ones in a whole one.
 pub(crate) const SEEDS: u64 = 16;
 pub(crate) const SEEDS_WHOLE: u64 = 1_000;
 
@@ -24,21 +26,22 @@ pub(crate) fn build() -> Result<PathBuf> {
     profile::binary(PROGRAM)
 }
 
-/// Runs the seeds that once failed, `count` fresh ones, and the first of those again. Returns whether the
+/// Runs the seeds that once failed, `count` others, and the first of those again. Returns whether the
 /// books were right in all. Without `first` the seeds follow the committed code.
 pub(crate) fn many(program: &Path, count: u64, first: Option<u64>, level: Option<u32>) -> Result<bool> {
     let first = first.map_or_else(of_the_code, Ok)?;
     let flags = level_flags(level);
     let started = Instant::now();
-    let mut seeds = if level.is_none() { regressions(REGRESSIONS)? } else { Vec::new() };
-    seeds.retain(|seed| !(first..first + count).contains(seed));
-    let earlier = seeds.len();
-    seeds.extend(first..first + count);
+    let seeds = with_regressions(&REGRESSIONS, first, count, level)?;
+    let earlier = seeds.len() as u64 - count;
 
     let runs = run_all(program, &flags, &seeds)?;
     let is_deterministic = repeats(program, &flags, first, &runs)?;
 
     let failed = print_failures(&runs, &[&["--books".to_owned()], &flags[..]].concat());
+    if level.is_none() {
+        keep_failures(&REGRESSIONS, &runs, first)?;
+    }
     println!("{}", serde_json::json!(sums(&runs, "counts")));
     print_harms(&runs);
 

@@ -9,15 +9,18 @@ use std::time::Instant;
 use anyhow::Result;
 
 use super::{
-    CONCLUSIVE_MIN, Run, level_flags, of_the_code, print_failures, print_harms, repeats, run_all, sums,
-    unreached,
+    CONCLUSIVE_MIN, Run, keep_failures, level_flags, print_failures, print_harms, repeats, run_all, sums,
+    unreached, with_regressions,
 };
 use crate::run::succeeds;
+use crate::seeds::{Regressions, of_the_code};
 
 /// Flag of the simulation for such a run.
 pub(crate) const FLAG: &str = "--protection";
 
-/// Number of seeds in a test run and in a whole one.
+const REGRESSIONS: Regressions = Regressions("crates/testing/simulation/protection-seeds.txt");
+
+/// Number of fixed seeds in a test run, and of fresh ones in a whole one.
 pub(crate) const SEEDS: u64 = 12;
 pub(crate) const SEEDS_WHOLE: u64 = SEEDS_LONG;
 
@@ -27,16 +30,20 @@ const SEEDS_LONG: u64 = 500;
 /// Prefix of the count of seeds that have reached a situation.
 const SITUATION: &str = "seeds_with_";
 
-/// Runs `count` seeds, and the first one again. Returns whether none has found harm, and whether a long run
-/// has reached every situation. Without `first` the seeds follow the committed code.
+/// Runs the seeds that once failed, `count` others, and the first of those again. Returns whether none has
+/// found harm, and whether a long run has reached every situation. Without `first` the seeds follow the
+/// committed code.
 pub(crate) fn many(program: &Path, count: u64, first: Option<u64>, level: Option<u32>) -> Result<bool> {
     let first = first.map_or_else(of_the_code, Ok)?;
     let flags = flags(level);
     let started = Instant::now();
-    let runs = run_all(program, &flags, &Vec::from_iter(first..first + count))?;
+    let runs = run_all(program, &flags, &with_regressions(&REGRESSIONS, first, count, level)?)?;
     let is_deterministic = repeats(program, &flags, first, &runs)?;
 
     let failed = print_failures(&runs, &flags);
+    if level.is_none() {
+        keep_failures(&REGRESSIONS, &runs, first)?;
+    }
     print_findings(&runs);
 
     // Some situations need the newest feature level.

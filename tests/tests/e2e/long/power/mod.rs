@@ -41,10 +41,7 @@ fn acknowledged_writes_survive_power_cuts() {
 }
 
 async fn power(cuts: u64) -> Result<()> {
-    let seed = match std::env::var(SEED) {
-        Ok(seed) => seed.parse().with_context(|| format!("{SEED}={seed}"))?,
-        Err(_) => Rng::any_seed(),
-    };
+    let seed = Rng::seed_in(SEED)?;
     eprintln!("seed {seed}; {SEED}={seed} repeats the random choices");
     let mut rng = Rng::new(seed);
     let started = Instant::now();

@@ -145,10 +145,7 @@ fn no_bot_trades_without_the_lease() {
 }
 
 async fn run(python: OsString) -> Result<()> {
-    let seed = match std::env::var(SEED) {
-        Ok(seed) => seed.parse().with_context(|| format!("{SEED}={seed}"))?,
-        Err(_) => Rng::any_seed(),
-    };
+    let seed = Rng::seed_in(SEED)?;
     eprintln!("{SEED}={seed}");
     let cycles = match std::env::var(CYCLES) {
         Ok(cycles) => cycles.parse().with_context(|| format!("{CYCLES}={cycles}"))?,
