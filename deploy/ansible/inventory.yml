@@ -5,7 +5,7 @@ all:
     ansible_user: root
     ansible_pipelining: true
     ansible_python_interpreter: /usr/bin/python3
-    tenure_package: tenure_0.6.0_amd64.deb
+    tenure_package: tenure_0.7.0_amd64.deb
     tenure_cluster: desk
     tenure_receivers:
       slack: slack.url

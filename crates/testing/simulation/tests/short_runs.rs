@@ -1,5 +1,4 @@
-//! A few seeds of the simulation. `cargo xtask sim` runs more, and `cargo xtask test` new ones for each
-//! change.
+//! A few seeds of the simulation. `cargo xtask test` runs more, and `cargo xtask seeds` fresh ones.
 
 use std::process::Command;
 
