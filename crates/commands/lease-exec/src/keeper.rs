@@ -7,6 +7,8 @@
 //! lost or given up and the program stopped. If the guard is killed, the keeper kills the program and exits
 //! with 1.
 
+use std::ffi::OsStr;
+use std::path::Path;
 use std::process::ExitCode;
 use std::time::Duration;
 
@@ -14,6 +16,7 @@ use anyhow::{Context, Result};
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::{Format, rfc3339};
 use cli_common::target::{LOGIN_VARIABLES, Target};
+use domain::elections::history::BY_HAND_HOLDER;
 use exchange_port::Traffic;
 use state_file::{BotEnd, Saver, StateFiles};
 use tenure_client::{Client, LeaseGuard, v1};
@@ -89,7 +92,7 @@ impl Keeper<'_> {
             unless_stopped(exec, stops, port.check(client)).await?;
         }
 
-        let holder = exec.holder.clone().unwrap_or_else(unique_holder_name);
+        let holder = exec.holder.clone().unwrap_or_else(|| unique_holder_name(&exec.command[0]));
         let wanted = Terms::of(exec.ttl).lease(&exec.name, &holder);
         let needs = Needs {
             client,
@@ -237,11 +240,15 @@ impl Keeper<'_> {
     }
 }
 
-/// Returns a unique name for the holder.
-fn unique_holder_name() -> String {
+/// Returns a unique name for the holder. It shows whether the program is an operator's command, so that its
+/// failure is not taken for that of a bot.
+fn unique_holder_name(program: &OsStr) -> String {
+    let is_by_hand = Path::new(program).file_name().is_some_and(|name| name == "tenure");
+    let prefix = if is_by_hand { BY_HAND_HOLDER } else { "" };
+
     let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
     let host = if host.trim().is_empty() { "host" } else { host.trim() };
-    format!("{host}:{}:{:08x}", std::process::id(), rand::random::<u32>())
+    format!("{prefix}{host}:{}:{:08x}", std::process::id(), rand::random::<u32>())
 }
 
 /// Returns whether the program has ended in a way that nobody wanted, or could not be started.

@@ -33,8 +33,7 @@ pub(crate) struct PortFlags {
     /// Also set the variables that this bot needs.
     #[arg(long, ignore_case = true, requires = "exchange_port")]
     preset: Option<Bot>,
-    /// On Spot, show the program only the strategy's position in each coin that it trades, not the balance of
-    /// the whole account.
+    /// On Spot, show the program only its strategy's own coins, even if that has `long_only = false`.
     #[arg(long, requires = "exchange_port")]
     own_balances: bool,
     /// Algorithm that decides on the orders. Default: the name of the strategy.

@@ -3,7 +3,7 @@
 use anyhow::Result;
 use cli_common::audit::audit_reason;
 use cli_common::requests::show_desk;
-use tenure_client::{Client, PROTECTION_LEVEL, request_id};
+use tenure_client::{Client, request_id};
 use tenure_json::desk::Desk;
 use wire::v1;
 
@@ -57,14 +57,7 @@ fn with_example(mut desk: v1::Configuration, example: &str) -> Option<v1::Config
     Some(desk)
 }
 
-async fn apply(client: &Client, mut desk: v1::Configuration, revision: String) -> Result<()> {
-    // The data of an earlier release keeps its feature level, which refuses the key.
-    if !client.has_level(PROTECTION_LEVEL).await? {
-        for strategy in &mut desk.strategies {
-            strategy.protect_positions = false;
-        }
-    }
-
+async fn apply(client: &Client, desk: v1::Configuration, revision: String) -> Result<()> {
     let request = v1::ApplyRequest {
         configuration: Some(desk),
         dry_run: false,

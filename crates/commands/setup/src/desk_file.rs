@@ -31,11 +31,9 @@ const GATEWAY: &str =
     "mode = \"gateway\"        # the cluster sends the orders, so no bot needs the API key\n";
 const DIRECT: &str = "mode = \"direct\"         # its bots send their orders, and the cluster watches\n\
                       trust_bot_reports = true\n";
-const LONG_ONLY: &str = "long_only = true        # a strategy sells only what it has bought\n";
 
-/// The line of a new strategy that needs feature level 7.
-const PROTECTION: &str =
-    "protect_positions = true            # no switch, mode or breaker costs a position its stop\n";
+/// The dead-man switch of a bot. Orders by hand have none, because they outlast the command that places them.
+const DEAD_MAN_SWITCH: &str = "cancel_after_lease_loss_ms = 60000  # after a minute without its bot, all orders but its stops are canceled\n";
 
 const STANDBY: &str = "standbys_min = 1                    # a missing standby is a problem\n";
 
@@ -148,7 +146,7 @@ impl DeskFile {
     /// strategy of its own name, which a bot can take over.
     pub(crate) fn add_futures_account(&mut self, name: &str, venue: &str, settings: &str) -> Result<()> {
         let hint = "# After a change of the next three, `tenure venue configure` sets them at the exchange.";
-        self.append(&self.account_tables(name, venue, &format!("{GATEWAY}{hint}\n{settings}"), "")?)?;
+        self.append(&self.account_tables(name, venue, &format!("{GATEWAY}{hint}\n{settings}"))?)?;
         self.add_first_strategy(
             "The owner of the account's symbols: its bot, orders by hand, and drills.",
             &strategy(name, name),
@@ -157,7 +155,7 @@ impl DeskFile {
 
     /// Adds a Spot account, and lets the strategy `manual` trade on it.
     pub(crate) fn add_account(&mut self, name: &str, venue: &str) -> Result<()> {
-        self.append(&self.account_tables(name, venue, GATEWAY, LONG_ONLY)?)?;
+        self.append(&self.account_tables(name, venue, GATEWAY)?)?;
 
         if self.strategy(MANUAL).is_none() {
             return self.add_first_strategy("For orders by hand, and for drills.", &strategy(MANUAL, name));
@@ -187,47 +185,30 @@ impl DeskFile {
         futures: Option<&str>,
     ) -> Result<()> {
         let settings = format!("{DIRECT}{}", futures.unwrap_or_default());
-        self.append(&self.account_tables(
-            name,
-            venue,
-            &settings,
-            if futures.is_some() { "" } else { LONG_ONLY },
-        )?)?;
+        self.append(&self.account_tables(name, venue, &settings)?)?;
 
-        self.add_first_strategy("The strategy of the account's bot.", &direct_strategy(name, name))
+        self.add_first_strategy("The strategy of the account's bot.", &strategy(name, name))
     }
 
     /// Adds the strategy of a bot, whose lease has the same name.
     pub(crate) fn add_bot(&mut self, name: &str, account: &str) -> Result<()> {
-        let is_direct = self.account(account).is_some_and(|it| it.mode() == v1::AccountMode::Direct);
-        let table = if is_direct { direct_strategy(name, account) } else { strategy(name, account) };
-        self.append(&format!("\n{table}{STANDBY}"))
+        self.append(&format!("\n{}{}{STANDBY}", strategy(name, account), self.dead_man_switch(account)))
     }
 
-    /// Asks for a standby of a strategy that was written before it had a bot, as the owner of a futures
+    /// Gives the settings of a bot to a strategy that was written before it had one, as the owner of a futures
     /// account is. Returns false if the file lacks the strategy, or has its `standbys_min` already.
-    pub(crate) fn add_standby(&mut self, name: &str) -> Result<bool> {
+    pub(crate) fn add_bot_settings(&mut self, name: &str, account: &str) -> Result<bool> {
         let mut document: DocumentMut = self.text.parse()?;
         let table = document["strategies"].get_mut(name).and_then(|item| item.as_table_like_mut());
         let Some(table) = table.filter(|table| !table.contains_key("standbys_min")) else { return Ok(false) };
 
-        table.insert("standbys_min", toml_edit::value(1));
+        let settings: DocumentMut = format!("{}{STANDBY}", self.dead_man_switch(account)).parse()?;
+        for (key, value) in settings.iter() {
+            // A comment is not allowed in an inline table.
+            table.entry(key).or_insert(toml_edit::value(value.as_integer().expect("both are numbers")));
+        }
         self.replace(document.to_string())?;
         Ok(true)
-    }
-
-    /// Turns `protect_positions` of the strategy that was just added into a comment, for a cluster that would
-    /// refuse the key. Returns the note for the operator.
-    pub(crate) fn postpone_protection(&mut self) -> Result<String> {
-        let mut text = self.text.clone();
-        text.insert_str(text.rfind(PROTECTION).expect("a new strategy has the line"), "# ");
-        self.replace(text)?;
-        Ok(format!(
-            "protect_positions is off for the new strategy, because it needs feature level {}; after `tenure upgrade finish`, \
-             uncomment it in {}, and apply that",
-            domain::level::PROTECTION,
-            self.path
-        ))
     }
 
     /// Follows a change of the cluster's desk that this file has too. A file that was outdated before stays
@@ -237,8 +218,8 @@ impl DeskFile {
     }
 
     /// Returns the tables of an account with limits for every symbol of its venue, and these further
-    /// lines.
-    fn account_tables(&self, name: &str, venue: &str, settings: &str, limits: &str) -> Result<String> {
+    /// settings.
+    fn account_tables(&self, name: &str, venue: &str, settings: &str) -> Result<String> {
         let key = Key::new(name);
         let mut tables = format!(
             "\n[accounts.{key}]\n\
@@ -247,14 +228,18 @@ impl DeskFile {
              [accounts.{key}.limits]\n\
              price_collar_bps = 500  # a price is at most 5 % from the market's\n\
              open_orders_max = 20\n\
-             message_rate = {{ count = 50, per_ms = 10000 }}\n\
-             {limits}\
-             limit_exits = false     # an order that reduces a position passes the limits on size\n"
+             message_rate = {{ count = 50, per_ms = 10000 }}\n"
         );
         for symbol in self.symbols(venue) {
             tables += &symbol_limits(name, symbol)?;
         }
         Ok(tables)
+    }
+
+    /// Returns the line for a bot on this account. The cluster can cancel only on a gateway account.
+    fn dead_man_switch(&self, account: &str) -> &'static str {
+        let is_direct = self.account(account).is_some_and(|it| it.mode() == v1::AccountMode::Direct);
+        if is_direct { "" } else { DEAD_MAN_SWITCH }
     }
 
     /// Adds the first strategy of an account. The file is then valid without the empty tables.
@@ -281,19 +266,8 @@ impl DeskFile {
 }
 
 /// Returns the table of a new strategy, whose lease has the same name.
-fn direct_strategy(name: &str, account: &str) -> String {
-    format!("[strategies.{}]\naccounts = [\"{account}\"]\nlease = \"{name}\"\n", Key::new(name))
-}
-
-/// Returns the same with the settings of a gateway account, on which the cluster can cancel.
 fn strategy(name: &str, account: &str) -> String {
-    let table = direct_strategy(name, account);
-    format!(
-        "{table}\
-         cancel_after_lease_loss_ms = 60000  # after a minute without a holder of the lease, its orders are canceled\n\
-         keep_stops = true                   # except the stops that protect its positions\n\
-         {PROTECTION}"
-    )
+    format!("[strategies.{}]\naccounts = [\"{account}\"]\nlease = \"{name}\"\n", Key::new(name))
 }
 
 /// Returns the table with the first limits of an account in a symbol.
@@ -316,7 +290,7 @@ fn symbol_limits(account: &str, symbol: &v1::Instrument) -> Result<String> {
     } else {
         add("quantity_max", times(&symbol.quantity_min, QUANTITY_FACTOR)?, &symbol.base, "in one order");
     }
-    Ok(table + "limit_exits = false\n")
+    Ok(table)
 }
 
 fn parse(text: &str) -> Result<v1::Configuration, String> {

@@ -429,7 +429,7 @@ fn draft() -> Draft {
         symbol_limits: Default::default(),
         keep_stops: false,
         protect_positions: false,
-        stop_required: false,
+        stop_required: None,
         standbys_min: 0,
     };
     let symbols = [(name("BTCUSDT"), instrument)].into();

@@ -284,6 +284,27 @@ pub const REVERSALS_ARE_WATCHED: FeatureLevel = FeatureLevel(8);
 /// From this level on, an acknowledgement does not hide that the market later passes a stop.
 pub const ACKNOWLEDGEMENTS_SPARE_STOPS: FeatureLevel = FeatureLevel(8);
 
+/// From this level on, a desk is safe without a setting: a stored one gets the safe values, `long_only` and
+/// `stop_required` can be `false`, and a position is expected to have a stop if its bot uses stops.
+pub const SAFE_DEFAULTS: FeatureLevel = FeatureLevel(9);
+
+/// From this level on, an unassigned sale by hand on Spot counts only against what was held at its time.
+pub const DOUBTS: FeatureLevel = FeatureLevel(9);
+
+/// From this level on, `long_only` on Spot admits no sale beyond the coins that a strategy certainly has. One
+/// that exceeds them by fees is cut, and a stop that has become too large is replaced.
+pub const OWN_COINS: FeatureLevel = FeatureLevel(9);
+
+/// From this level on, the rules of protection hold on direct accounts, as far as they need no order of the
+/// cluster.
+pub const DIRECT_PROTECTION: FeatureLevel = FeatureLevel(9);
+
+/// From this level on, `position_max` counts a reversal on futures in full only while a stop is open.
+pub const REVERSALS_WITHOUT_STOPS: FeatureLevel = FeatureLevel(9);
+
+/// From this level on, the time in which a bot's next stop is due ends with the last renewal of its lease.
+pub const STOPS_DUE_UNTIL_RENEWAL: FeatureLevel = FeatureLevel(9);
+
 impl Default for FeatureLevel {
     fn default() -> Self {
         Self::UNRECORDED

@@ -213,6 +213,13 @@ impl OrderKey {
         // The first 48 bits, which are the first two groups, are the timestamp (RFC 9562).
         i64::from_str_radix(&format!("{}{}", &self.0[..8], &self.0[9..13]), 16).ok()
     }
+
+    /// Returns the key without the timestamp and the hyphen that it begins with, if it does.
+    pub(crate) fn without_timestamp(&self) -> &str {
+        let parts =
+            self.as_str().split_once('-').filter(|(time, _)| time.len() == 13 && self.made_ms().is_some());
+        parts.map_or(self.as_str(), |(_, name)| name)
+    }
 }
 
 /// Name of a lease, which is a text key in database 0.

@@ -168,12 +168,16 @@ impl State {
 
         self.clock.advance(at.term, time);
 
+        let mut ttl_ms = 0;
         while let Some(key) = self.keys.due(self.clock.now) {
+            if self.keys.reserved().is_desk_lease(&key) {
+                ttl_ms = ttl_ms.max(self.keys.get(&key).and_then(|entry| entry.ttl_ms).unwrap_or(0));
+            }
             self.clock.next_serial();
             self.keys.expire_key(self.clock.serial, &key);
             self.note_expiry(key);
         }
-        self.follow_leases(at, GrantEnd::Expiry);
+        self.follow_leases(at, GrantEnd::Expiry, ttl_ms);
 
         self.outcomes.remove_expired(self.clock.now);
         desk::apply::advance(&mut self.desk_mut(at));
@@ -197,7 +201,7 @@ impl State {
         let is_failure = matches!(action, Action::Release { is_failure: true, .. });
 
         let answer = self.dispatch(at, action).unwrap_or_else(Answer::Refused);
-        self.follow_leases(at, if is_failure { GrantEnd::Failure } else { GrantEnd::Ordinary });
+        self.follow_leases(at, if is_failure { GrantEnd::Failure } else { GrantEnd::Ordinary }, 0);
 
         if let Some((activity, refusal)) = self.activity.as_mut().zip(refusal) {
             activity.extend(refusal.completed_by(&answer));

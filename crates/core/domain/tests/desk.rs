@@ -298,7 +298,7 @@ pub(crate) fn strategy(id: &str, account: &str, lease: &str) -> Strategy {
         symbol_limits: BTreeMap::new(),
         keep_stops: false,
         protect_positions: false,
-        stop_required: false,
+        stop_required: None,
         standbys_min: 0,
     }
 }

@@ -101,8 +101,8 @@ pub(crate) fn bot_lines(state: &State) -> Vec<String> {
             lease.is_some_and(|lease| bots::is_handing_over(state.desk(), &strategy.lease, lease.token));
 
         let findings = [
-            (bots::is_bot_missing(state.desk(), strategy), "has no bot"),
-            (bots::is_in_crash_loop(state.desk(), strategy), "is in a crash loop"),
+            (bots::is_bot_missing(state.desk(), state.elections(), strategy), "has no bot"),
+            (bots::is_in_crash_loop(state.desk(), state.elections(), strategy), "is in a crash loop"),
             (is_asked, "is asked to hand over"),
         ];
         lines.extend(

@@ -33,7 +33,8 @@ use domain::trading::ledger::{Ledger, Ledgers};
 use domain::trading::mass_cancel::{MassCancel, Stage};
 use domain::trading::profit::{DayProfit, PositionSums, Profits};
 use domain::trading::protection::{
-    EndedStop, FailedExits, OwedStop, Protection, StopEnd, StopTerms, SuccessorPass, Watch,
+    EndedStop, FailedExits, OwedStop, Protection, SalesByHand, StopEnd, StopHabit, StopTerms, SuccessorPass,
+    Watch,
 };
 use domain::trading::reconciled::Reconciled;
 use domain::trading::reserve::Reserves;
@@ -188,6 +189,15 @@ fn excess_sales(image: &mut Image) -> &mut ExcessSales {
 }
 
 /// Puts a new owed stop into the position's watch, and returns it.
+fn sales_by_hand(image: &mut Image) -> &mut SalesByHand {
+    image.trading.protection.sales_by_hand.entry(by_hand()).or_default()
+}
+
+fn stop_habit(image: &mut Image) -> &mut StopHabit {
+    let habit = StopHabit { side: None, has_had_stop: false };
+    image.trading.protection.stop_habits.entry(by_hand()).or_insert(habit)
+}
+
 fn owed_stop(image: &mut Image) -> &mut OwedStop {
     let terms = StopTerms {
         trader: name("ann"),
@@ -510,6 +520,14 @@ pub(crate) const CHANGES: &[Change] = &[
     ("exit clock", |image| _ = image.trading.protection.exit_clocks.insert(name("mm"), LogTime::ZERO)),
     ("old fees", |image| _ = image.trading.protection.old_fees.insert(by_hand(), Decimal::ONE.into())),
     ("remainder", |image| _ = image.trading.protection.remainders.insert(by_hand(), Decimal::ONE.into())),
+    ("closed fees", |image| _ = image.trading.protection.closed_fees.insert(by_hand(), Decimal::ONE.into())),
+    ("doubt", |image| _ = image.trading.protection.doubts.insert(by_hand(), Decimal::ONE.into())),
+    ("sales by hand", |image| _ = sales_by_hand(image)),
+    ("sales by hand, quantity", |image| sales_by_hand(image).quantity = Decimal::ONE.into()),
+    ("sales by hand, time", |image| sales_by_hand(image).last_ms = 1),
+    ("stop habit", |image| _ = stop_habit(image)),
+    ("stop habit, side", |image| stop_habit(image).side = Some(Side::Sell)),
+    ("stop habit, had stop", |image| stop_habit(image).has_had_stop = true),
     ("failed stop", |image| {
         let terms = owed_stop(image).terms.clone();
         (watch(image).owed_stop, watch(image).failed_stop) = (None, Some(terms));
@@ -714,7 +732,8 @@ pub(crate) fn answers() -> Vec<Answer> {
     };
 
     // Answers with signing data, for each change of that data and then of their other fields.
-    let signing = Signing { client_order_id: client("desk", 1), wall_ms: 3, window_ms: 4 };
+    let signing =
+        Signing { client_order_id: client("desk", 1), wall_ms: 3, window_ms: 4, cut_quantity: None };
     let signings = [
         signing,
         Signing { client_order_id: None, ..signing },
@@ -722,6 +741,7 @@ pub(crate) fn answers() -> Vec<Answer> {
         Signing { client_order_id: client("desk", 2), ..signing },
         Signing { wall_ms: 4, ..signing },
         Signing { window_ms: 5, ..signing },
+        Signing { cut_quantity: Some(Decimal::ONE), ..signing },
     ];
     let attempt = Serial(3);
     let mut answers: Vec<OrderAnswer> = signings
@@ -816,7 +836,17 @@ pub(crate) fn no_field_is_forgotten(image: Image) {
                 external: ArchivedExternal { closed_ms: _, watermarks_ms: _ },
             },
         protection:
-            Protection { watches: _, exit_clocks: _, old_fees: _, entered_beside_exits: _, remainders: _ },
+            Protection {
+                watches: _,
+                exit_clocks: _,
+                old_fees: _,
+                entered_beside_exits: _,
+                remainders: _,
+                closed_fees: _,
+                sales_by_hand: _,
+                doubts: _,
+                stop_habits: _,
+            },
     } = trading;
     for (
         _,

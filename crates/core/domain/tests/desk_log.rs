@@ -107,9 +107,12 @@ scripts! { Script, "tests/desk_log",
     crash_loop
     crashing_bot
     daily_loss
+    dead_bot_is_missing
     denied
     direct_breaker
     direct_breaker_needs_evidence
+    direct_stop_stays
+    doubt_spares_later_purchase
     excess_sales_are_a_problem
     exchange_overrules_bot
     exit_and_shared_position
@@ -203,6 +206,7 @@ scripts! { Script, "tests/desk_log",
     mass_cancel
     message_rate
     misnamed_asset
+    narrowest_long_only_decides
     nodes_differ
     oco_counts_once
     oco_is_canceled_whole
@@ -215,6 +219,7 @@ scripts! { Script, "tests/desk_log",
     order_by_amount_without_price
     orphaned
     oversized_stop_is_kept
+    oversized_stop_is_replaced
     oversized_successor_has_allowance
     passed_stop_stays_lost
     positions
@@ -253,8 +258,11 @@ scripts! { Script, "tests/desk_log",
     restored_trailing_stop_is_a_stop
     restored_trailing_stop_is_successor
     reused_id_makes_another_order
+    reversal_passes_without_stop
     rounded_amounts
     sale_by_hand
+    sale_by_hand_casts_doubt
+    sale_is_cut_by_fees
     spot_has_no_expiry
     stand_in_covers_added_coins
     stand_in_follows_canceled_exit
@@ -263,6 +271,7 @@ scripts! { Script, "tests/desk_log",
     stand_in_follows_failed_stop
     stand_in_follows_first_stop
     stand_in_follows_late_obstacle
+    stand_in_follows_long_lease
     stand_in_follows_moved_position
     stand_in_follows_new_owner
     stand_in_follows_recent_fill
@@ -290,6 +299,7 @@ scripts! { Script, "tests/desk_log",
     stand_ins_are_limited
     state_goes_with_order
     stop_for_part_of_position
+    stop_habit_is_learned
     stop_is_lost
     stop_is_lost_with_its_bot
     stop_is_lost_with_its_exit
@@ -324,15 +334,16 @@ scripts! { Script, "tests/desk_log",
     undated_fills
     unsaved_state
     untrusted_reports
+    upgrade_writes_safe_defaults
     wall_time_of_changes
 }
 
 /// Wall time at the beginning of the log.
 pub(crate) const WALL_MS: i64 = 1_764_500_000_000;
 
-struct Script {
+pub(crate) struct Script {
     /// Rebuilt from its image after each command.
-    state: State,
+    pub(crate) state: State,
     /// Never rebuilt.
     twin: State,
     /// Parses drafts and intents.

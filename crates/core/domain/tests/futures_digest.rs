@@ -115,6 +115,8 @@ fn each_order_field_counts() {
             |order| intent_of(order).options.working_type = Some(WorkingType::MarkPrice),
             |order| intent_of(order).options.close_position = true,
             |order| intent_of(order).options.made_reducing = true,
+            |order| intent_of(order).options.asked_quantity = Some(intent_of(order).quantity),
+            |order| intent_of(order).options.former_id = Some(1),
             |order| intent_of(order).options.price_protect = true,
             |order| intent_of(order).options.expires_with_position = true,
             |order| intent_of(order).options.expires_at_ms = Some(0),

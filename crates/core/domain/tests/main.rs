@@ -49,6 +49,7 @@ mod log;
 mod many_fills;
 mod order_properties;
 mod orders;
+mod own_coins_properties;
 mod properties;
 mod protection_properties;
 mod reason_digests;

@@ -128,7 +128,7 @@ fn tight() -> Limits {
         duplicate_window_ms: Some(1000),
         daily_loss_max: Some(decimal("1")),
         limit_exits: None,
-        long_only: false,
+        long_only: None,
     }
 }
 

@@ -153,7 +153,7 @@ fn full() -> Draft {
         duplicate_window_ms: Some(9),
         daily_loss_max: None,
         limit_exits: None,
-        long_only: false,
+        long_only: None,
     };
     draft.accounts.push(account("alt", "sim"));
     draft.accounts[0].limits = all.clone();

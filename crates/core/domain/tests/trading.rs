@@ -416,8 +416,7 @@ impl Script {
         edited.protect_positions =
             args.take_key("protect_positions").map(str::parse).transpose()?.unwrap_or_default();
         edited.standbys_min = args.take_key("standbys_min").map(str::parse).transpose()?.unwrap_or_default();
-        edited.stop_required =
-            args.take_key("stop_required").map(str::parse).transpose()?.unwrap_or_default();
+        edited.stop_required = args.take_key("stop_required").map(str::parse).transpose()?;
         Ok(())
     }
 
@@ -494,7 +493,7 @@ fn limits(args: &mut ArgumentConsumer<'_>) -> Result<Limits> {
     limits.daily_loss_max = args.take_key("daily_loss_max").map(str::parse).transpose()?;
     limits.duplicate_window_ms = args.take_key("duplicate_window_ms").map(str::parse).transpose()?;
     limits.limit_exits = args.take_key("limit_exits").map(str::parse).transpose()?;
-    limits.long_only = args.take_key("long_only").map(str::parse).transpose()?.unwrap_or_default();
+    limits.long_only = args.take_key("long_only").map(str::parse).transpose()?;
     if let Some(rate) = args.take_key("message_rate") {
         let (count, per_ms) = rate.split_once('/').ok_or("a rate is COUNT/MILLISECONDS")?;
         limits.message_rate = Some(MessageRate { count: count.parse()?, per_ms: per_ms.parse()? });

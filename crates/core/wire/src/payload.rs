@@ -14,7 +14,6 @@ use domain::orders::{Fact, PositionSide, Report};
 use domain::trading::account::OnDifference;
 use domain::trading::command::TradingAction;
 use domain::trading::flatten::ResidualKind;
-use domain::trading::limits::Limits;
 use domain::trading::{BlockCause, Draft, LedgerEntry};
 use domain::{AccessAction, Action, Command, Credential, FeatureLevel, IdempotencyKey, LogTime, Role, Stamp};
 use prost::Message;
@@ -37,6 +36,7 @@ use crate::{DecodeError, level, log};
 /// | 6 | `limit_exits`, `long_only`, `keep_stops`, releases after a failure, setting the day, options of orders, OCO lists, quote amounts of fills, fingerprints of requests, futures accounts, amendments, closing orders | 0.4.0 |
 /// | 7 | `protect_positions`, `stop_required`, delayed kill switches, readings of prices, counted rejections, conditions of reported orders, acknowledged lost stops, the state of leases, hand-overs, `price_protect`, expiries of orders, replaced account numbers, adoptions, client order ids of external orders, the role `backup`, issuers of access tokens | 0.5.0 |
 /// | 8 | comparisons, verifications and corrections of the journal, runs, assignments, idempotency keys of adjustments, stand-in stops, suspensions, elections, the role `client`, venues of the kind `ccxt`, reads of direct accounts | 0.6.0 |
+/// | 9 | `long_only = false`, `stop_required = false` | 0.7.0 |
 ///
 /// A released format never changes: new kinds of entries get the next number.
 pub const FORMAT_VERSION: u32 = FeatureLevel::NEWEST.0;
@@ -176,7 +176,7 @@ fn is_trading_of_level_5(action: &TradingAction) -> bool {
 /// it.
 fn is_draft_of_level_5(draft: &Draft) -> bool {
     let Draft { accounts, strategies, .. } = draft;
-    all_limits(draft).any(|limits| limits.daily_loss_max.is_some())
+    draft.all_limits().any(|limits| limits.daily_loss_max.is_some())
         || accounts.iter().any(|account| account.watch || account.on_difference != OnDifference::Warn)
         || strategies.iter().any(|strategy| strategy.cancel_after_lease_loss_ms.is_some())
 }
@@ -186,7 +186,7 @@ fn is_draft_of_level_5(draft: &Draft) -> bool {
 fn is_trading_of_level_6(action: &TradingAction) -> bool {
     match action {
         TradingAction::Configure { draft, .. } => {
-            all_limits(draft).any(|limits| limits.limit_exits.is_some() || limits.long_only)
+            draft.all_limits().any(|limits| limits.limit_exits.or(limits.long_only).is_some())
                 || draft.accounts.iter().any(|account| account.close_on_unknown || account.futures.is_some())
                 || draft.strategies.iter().any(|strategy| strategy.keep_stops || strategy.standbys_min > 0)
         }
@@ -199,6 +199,10 @@ fn is_trading_of_level_6(action: &TradingAction) -> bool {
         | TradingAction::RecordFutures { .. } => true,
         _ => false,
     }
+}
+
+fn is_trading_of_level_9(action: &TradingAction) -> bool {
+    matches!(action, TradingAction::Configure { draft, .. } if draft.has_opt_outs())
 }
 
 fn is_order_of_level_8(action: &OrderAction) -> bool {
@@ -224,9 +228,10 @@ fn is_trading_of_level_7(action: &TradingAction) -> bool {
         TradingAction::EndFlatten { residuals, .. } => {
             residuals.iter().any(|residual| residual.kind != ResidualKind::Final)
         }
-        TradingAction::Configure { draft, .. } => {
-            draft.strategies.iter().any(|strategy| strategy.protect_positions || strategy.stop_required)
-        }
+        TradingAction::Configure { draft, .. } => draft
+            .strategies
+            .iter()
+            .any(|strategy| strategy.protect_positions || strategy.stop_required.is_some()),
         TradingAction::EngageDelayed(_)
         | TradingAction::RecordPrices { .. }
         | TradingAction::CountRejection(_)
@@ -254,15 +259,6 @@ fn role_of(action: &AccessAction) -> Option<Role> {
     }
 }
 
-/// Returns the risk limits of every account and strategy: those for single symbols, and its general ones.
-fn all_limits(Draft { accounts, strategies, .. }: &Draft) -> impl Iterator<Item = &Limits> {
-    let of_accounts =
-        accounts.iter().flat_map(|account| account.symbol_limits.values().chain([&account.limits]));
-    let of_strategies =
-        strategies.iter().flat_map(|strategy| strategy.symbol_limits.values().chain([&strategy.limits]));
-    of_accounts.chain(of_strategies)
-}
-
 /// Returns the oldest format that can represent the action with all fields that are set in it.
 pub(crate) fn format_of(action: &Action) -> u32 {
     // The arms go from the newest format to the oldest, so that the newest thing in an action decides.
@@ -270,6 +266,8 @@ pub(crate) fn format_of(action: &Action) -> u32 {
         // A build that cannot read the new level must stop at this entry, and not at a later one. The command
         // itself exists since format 4.
         Action::RaiseLevel { level, .. } => level.0.max(4),
+
+        Action::Trading(trading) if is_trading_of_level_9(trading) => 9,
 
         Action::Trading(trading) if is_trading_of_level_8(trading) => 8,
         Action::Order(order) if is_order_of_level_8(order) => 8,

@@ -36,7 +36,7 @@ pub(crate) fn notes(state: &State, standbys: &Standbys) -> Vec<v1::TradingNote> 
             .collect(),
         strategies().filter_map(|strategy| missing(state, strategy, report_of(strategy))).collect(),
         strategies()
-            .filter(|strategy| bots::is_in_crash_loop(state.desk(), strategy))
+            .filter(|strategy| bots::is_in_crash_loop(state.desk(), state.elections(), strategy))
             .map(crash_loop)
             .collect(),
         strategies().filter_map(|strategy| cut_off(strategy, report_of(strategy)?)).collect(),
@@ -96,14 +96,14 @@ fn missing(state: &State, strategy: &Strategy, report: Option<&v1::HolderReport>
         Some(words) if *standbys_min > 0 && bots::needs_bot(state.desk(), strategy) => {
             format!("its bot reports {words:?}")
         }
-        None if bots::is_bot_missing(state.desk(), strategy) => {
+        None if bots::is_bot_missing(state.desk(), state.elections(), strategy) => {
             format!("its lease {lease} has been free for more than {} s", BOT_MISSING_MS / 1000)
         }
         _ => return None,
     };
     let what = format!("no bot manages the position or the open orders of strategy {id}: {cause}");
     let next = outside::with_flatten(state, id.as_str(), "start the bot, or close all");
-    let next = if stopped.is_none() { outside::unless_bot_has_left(&next) } else { next };
+    let next = if stopped.is_none() { outside::unless_bot_has_left(strategy, &next) } else { next };
     Some(note(Code::BotMissing, id, what, next))
 }
 

@@ -131,7 +131,7 @@ fn note(state: &State, standbys: &Standbys, strategy: &Strategy) -> Option<v1::T
         is_warning: true,
         code: Code::StandbysMissing.as_str().into(),
         what: format!("strategy {id} has {count} of {standbys_min} standbys for its lease {lease}{cause}"),
-        next: if takes_over { outside::unless_bot_has_left(start) } else { start.into() },
+        next: if takes_over { outside::unless_bot_has_left(strategy, start) } else { start.into() },
         account: None,
         subject: id.to_string(),
     })

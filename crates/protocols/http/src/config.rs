@@ -23,10 +23,12 @@ pub(crate) async fn apply(
 ) -> Result<Reply<Applied>, Refusal> {
     let Apply { configuration, dry_run, expected, actor, reason, request_id } = body;
     let request_id = parse_request_id(request_id.as_deref())?;
+    let retired_keys = configuration.retired_keys();
     let configuration = Some(configuration.into());
     let reason = Some(v1::Reason { actor, text: reason });
 
     let request = v1::ApplyRequest { configuration, dry_run, reason, request_id, expected };
-    let response = config.apply(Request::new(request)).await?.into_inner();
+    let mut response = config.apply(Request::new(request)).await?.into_inner();
+    response.warnings.extend(retired_keys);
     Ok(Reply::new(response.header.clone(), Applied::new(response, dry_run)))
 }

@@ -13,6 +13,7 @@ use crate::strict::{Number, RecordsByName};
 use crate::words::OrderType as OrderTypeWord;
 
 mod futures;
+mod retired;
 
 /// The whole configuration of a desk.
 ///
@@ -100,8 +101,8 @@ struct Account {
     lease: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     window_ms: Option<u64>,
-    #[serde(default)]
-    trust_bot_reports: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    trust_bot_reports: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     reconciliation: Option<bool>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -160,12 +161,14 @@ struct Strategy {
     symbols: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     cancel_after_lease_loss_ms: Option<u64>,
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    keep_stops: bool,
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    protect_positions: bool,
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    stop_required: bool,
+    /// Retired: a lost lease never cancels a stop.
+    #[serde(skip_serializing_if = "is_retired")]
+    keep_stops: Option<bool>,
+    /// Retired: every strategy is protected.
+    #[serde(skip_serializing_if = "is_retired")]
+    protect_positions: Option<bool>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    stop_required: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
     standbys_min: Option<u32>,
     #[serde(default, skip_serializing_if = "Limits::are_none")]
@@ -198,8 +201,8 @@ struct Limits {
     duplicate_window_ms: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     limit_exits: Option<bool>,
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    long_only: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    long_only: Option<bool>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -370,8 +373,8 @@ impl Strategy {
             lease,
             symbols,
             cancel_after_lease_loss_ms,
-            keep_stops,
-            protect_positions,
+            keep_stops: _,
+            protect_positions: _,
             stop_required,
             standbys_min,
             limits,
@@ -385,8 +388,9 @@ impl Strategy {
             lease,
             symbols,
             cancel_after_lease_loss_ms,
-            keep_stops,
-            protect_positions,
+            // During a rolling upgrade the request can reach a node that still obeys these two.
+            keep_stops: cancel_after_lease_loss_ms.is_some(),
+            protect_positions: true,
             stop_required,
             standbys_min: standbys_min.unwrap_or(0),
             limits,
@@ -402,8 +406,8 @@ impl Strategy {
             lease,
             symbols,
             cancel_after_lease_loss_ms,
-            keep_stops,
-            protect_positions,
+            keep_stops: _,
+            protect_positions: _,
             stop_required,
             standbys_min,
             limits,
@@ -421,8 +425,8 @@ impl Strategy {
                 lease,
                 symbols,
                 cancel_after_lease_loss_ms,
-                keep_stops,
-                protect_positions,
+                keep_stops: None,
+                protect_positions: None,
                 stop_required,
                 standbys_min,
                 limits,
@@ -499,6 +503,11 @@ impl From<v1::Limits> for Limits {
             duplicate_window_ms: limits.duplicate_window_ms,
         }
     }
+}
+
+/// Keeps a key out of what is written, and in the schema of what is read.
+fn is_retired<T>(_: &T) -> bool {
+    true
 }
 
 fn decimal_text(number: Option<Number>) -> Option<String> {

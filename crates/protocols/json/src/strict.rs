@@ -31,6 +31,10 @@ impl<T> RecordsByName<T> {
         self.0.is_empty()
     }
 
+    pub(crate) fn iter(&self) -> impl Iterator<Item = (&String, &T)> {
+        self.0.iter()
+    }
+
     /// Returns a list of gRPC messages, sorted by name. `record` makes one from a name and its record.
     pub(crate) fn into_wire<W>(self, record: impl Fn(String, T) -> W) -> Vec<W> {
         self.0.into_iter().map(|(name, value)| record(name, value)).collect()

@@ -186,6 +186,7 @@ fn rule(name: &str) -> Option<(&str, Duration)> {
         | Code::LiquidationNear
         | Code::StopFailed
         | Code::ExitRefused
+        | Code::TradesUnassigned
         | Code::BotMissing
         | Code::BotCrashLoop
         | Code::ElectionVacant

@@ -68,11 +68,9 @@ pub async fn add_strategy(client: &Client) -> Result<()> {
         id: NAME.into(),
         accounts: vec![ACCOUNT.into()],
         lease: NAME.into(),
-        protect_positions: true,
         limits: Some(v1::Limits {
             open_orders_max: Some(10),
             daily_loss_max: Some(DAILY_LOSS_MAX.into()),
-            limit_exits: Some(false),
             ..Default::default()
         }),
         symbol_limits: MARKETS.map(position_max).into(),

@@ -16,7 +16,7 @@ use cli_common::requests::show_desk;
 use local_cluster::{EXAMPLE, example};
 use serde::Serialize;
 use setup::desk_file::TRACKS;
-use tenure_client::{Client, PROTECTION_LEVEL, request_id};
+use tenure_client::{Client, request_id};
 use tenure_json::config::{Applied, Shown};
 use tenure_json::desk::Desk;
 use tenure_json::switch::TradingDay;
@@ -146,7 +146,6 @@ async fn apply(client: &Client, arguments: Apply, format: Format) -> Result<()> 
         _ => failure,
     };
     let tried = send(client, &file, &request).await.map_err(outdated)?;
-    require_protection(client, &request).await?;
 
     // A file of `tenure setup` tracks the revision that it was last applied as, and must not undo later
     // changes. --expected overrides that, and the example desk is not worth keeping.
@@ -159,7 +158,7 @@ async fn apply(client: &Client, arguments: Apply, format: Format) -> Result<()> 
 
     file.warnings()
         .into_iter()
-        .chain(tried.warnings.iter().map(|warning| file.located(warning)))
+        .chain(file.desk.retired_keys().iter().chain(&tried.warnings).map(|warning| file.located(warning)))
         .for_each(output::warn);
     if dry_run {
         return print(format, &Applied::new(tried, true));
@@ -191,27 +190,6 @@ async fn apply(client: &Client, arguments: Apply, format: Format) -> Result<()> 
         ));
     }
     print(format, &Applied::new(response, false))
-}
-
-/// Refuses the keys of protection below their feature level. A node of 0.4.0 would skip them, and report
-/// success.
-async fn require_protection(client: &Client, request: &v1::ApplyRequest) -> Result<(), Failure> {
-    let mut strategies = request.configuration.iter().flat_map(|desk| &desk.strategies);
-    let Some(strategy) = strategies.find(|strategy| strategy.protect_positions || strategy.stop_required)
-    else {
-        return Ok(());
-    };
-    if client.has_level(PROTECTION_LEVEL).await? {
-        return Ok(());
-    }
-
-    let key = if strategy.protect_positions { "protect_positions" } else { "stop_required" };
-    let message = format!(
-        "strategies.{}.{key}: needs feature level {PROTECTION_LEVEL}, and nothing was changed; leave the key out until \
-         every node runs 0.5.0 or later and you have run `tenure upgrade finish`",
-        strategy.id
-    );
-    Err(Failure::new(Exit::Conflict, Reason::Refused.name(), message, "tenure upgrade status"))
 }
 
 /// Refuses a part of a request unless the cluster has the feature level of futures.

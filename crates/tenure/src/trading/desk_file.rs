@@ -260,8 +260,6 @@ mod tests {
             "watch",
             "on_difference",
             "cancel_after_lease_loss_ms",
-            "keep_stops",
-            "protect_positions",
             "stop_required",
             "close_on_unknown",
             "position_mode",

@@ -211,7 +211,7 @@ fn strategy_record(file: &DeskFile, strategy: Strategy) -> strategy::Strategy {
         cancel_after_lease_loss_ms: settings.cancel_after_ms.map(i64::cast_unsigned),
         keep_stops: settings.keep_stops,
         protect_positions: false,
-        stop_required: false,
+        stop_required: None,
         standbys_min: 0,
         limits,
         symbol_limits,
@@ -244,7 +244,7 @@ fn limits_record(limits: &Limits) -> limits::Limits {
         daily_loss_max: limits.daily_loss_max.map(money),
         duplicate_window_ms: None,
         limit_exits: limits.limit_exits,
-        long_only: limits.long_only,
+        long_only: limits.long_only.then_some(true),
     }
 }
 

@@ -62,7 +62,7 @@ pub fn draft(lease: &str) -> Draft {
         symbol_limits: Default::default(),
         keep_stops: false,
         protect_positions: false,
-        stop_required: false,
+        stop_required: None,
         standbys_min: 0,
     };
     Draft {

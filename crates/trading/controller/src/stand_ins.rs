@@ -1,5 +1,6 @@
-//! Places the stand-in stops that the cluster owes, and withdraws those that are surplus. The state decides
-//! what is due, and this loop only decides when. It must never wait for a query.
+//! Places the stand-in stops that the cluster owes, withdraws those that are surplus, and replaces stops
+//! that are too large. The state decides what is due, and this loop only decides when. It must never wait for a
+//! query.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -54,10 +55,7 @@ impl Controller {
     }
 
     fn due_steps(&self, handle: &AccountHandle, term: u64) -> Vec<(PositionKey, StandInStep)> {
-        let has_none = {
-            let state = self.0.replica.local();
-            state.trading().protection.watches.is_empty() && state.trading().switches.lifted_stops.is_empty()
-        };
+        let has_none = !requests::may_need_stand_in_steps(self.0.replica.local().desk(), &handle.account);
         if has_none || handle.exchange().admit(Purpose::Exit).is_err() {
             return Vec::new();
         }
@@ -73,5 +71,7 @@ fn delay(step: StandInStep) -> Duration {
             STAND_IN_DELAY.saturating_mul(2_u32.saturating_pow(attempts)).min(LIFTED_TIME_MAX)
         }
         StandInStep::Withdraw(_) => Duration::ZERO,
+        // This also paces the retries, and lets a late fill arrive that would make the stop fit.
+        StandInStep::Resize(_) => STAND_IN_DELAY,
     }
 }

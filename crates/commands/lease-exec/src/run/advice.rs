@@ -58,17 +58,9 @@ pub(super) fn notes(
     bot: Option<Bot>,
     configuration: Option<&Configuration>,
 ) -> Vec<String> {
-    let mut notes = Vec::new();
-    if !strategy.settings.protect_positions {
-        notes.push(format!(
-            "set protect_positions = true for the strategy {} in the desk file, or a kill switch can cost a position its stop",
-            strategy.settings.id
-        ));
-    }
-
     let of_bot = match (bot, configuration) {
         (Some(Bot::Freqtrade), Some(configuration)) => {
-            return [notes, on_freqtrade(strategy, configuration)].concat();
+            return on_freqtrade(strategy, configuration);
         }
         (Some(Bot::Freqtrade), None) => {
             "its configuration cannot be read, so neither that nor its open trades are checked"
@@ -80,7 +72,7 @@ pub(super) fn notes(
             "it must take its URL from TENURE_EXCHANGE_URL, and its key from BINANCE_API_KEY and BINANCE_API_SECRET"
         }
     };
-    notes.push(of_bot.into());
+    let mut notes = vec![of_bot.to_owned()];
 
     if bot != Some(Bot::Freqtrade) {
         notes.push(

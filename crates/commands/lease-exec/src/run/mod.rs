@@ -47,6 +47,9 @@ pub struct Run {
     /// Serve Binance's API to the bot at 127.0.0.1:PORT. 0 takes a free port.
     #[arg(long, value_name = "PORT", default_value_t = 0)]
     exchange_port: u16,
+    /// On Spot, show the bot only its strategy's own coins, even if that has `long_only = false`.
+    #[arg(long)]
+    own_balances: bool,
     /// Let the standby take over if the bot gives no sign of life for this long. Default: chosen for
     /// Freqtrade, and none for other programs.
     #[arg(long, value_parser = args::watchdog, value_name = "TIME")]
@@ -185,7 +188,7 @@ fn choose(run: &Run, strategy: &Strategy, bot: Option<Bot>, configuration: Optio
         format!("--account={}", account.id),
     ];
     arguments.extend(bot.map(|bot| format!("--preset={}", bot.name())));
-    arguments.extend(account.futures.is_none().then(|| "--own-balances".to_owned()));
+    arguments.extend(run.own_balances.then(|| "--own-balances".to_owned()));
     arguments.extend(watchdog.map(|time| format!("--watchdog={}", format_duration(time))));
     arguments.extend(run.check.iter().map(|command| format!("--check={command}")));
     arguments.extend(state_files.iter().map(|path| format!("--state-file={}", path.display())));

@@ -16,7 +16,6 @@ mod node_files;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
 
 use anyhow::Result;
 use cli_common::failure::{Exit, Failure};
@@ -33,9 +32,6 @@ use crate::disk::{self, PRIVATE_DIRECTORY, PRIVATE_FILE};
 use crate::folder::{Folder, OPERATOR};
 use crate::report::Report;
 use crate::{block_on, names, refusal, shell};
-
-/// Wait time for the feature level of a running cluster. The command also works without a cluster.
-const LEVEL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Directory of the key files on a node that was installed by hand.
 const MANUAL_DIRECTORY: &str = "/etc/tenure/";
@@ -175,7 +171,7 @@ fn add_to_folder(options: &Account, exchange: &Exchange) -> Result<Report> {
         documents.push((node, document));
     }
     let key_directories = Vec::from_iter(key_holders.iter().map(|node| folder.path(node)));
-    let Plan { desk, key, notes } = plan(options, exchange, &key_directories, Some(&folder))?;
+    let Plan { desk, key, notes } = plan(options, exchange, &key_directories)?;
 
     // A file comes after the files that it names, so that an interrupted run leaves a folder that can be
     // installed.
@@ -212,7 +208,7 @@ fn operator_commands(folder: &Folder, desk: &DeskFile, commands: &[String]) -> V
 
 fn add_without_folder(options: &Account, exchange: &Exchange) -> Result<Report> {
     let directory = &options.directory;
-    let Plan { desk, key, mut notes } = plan(options, exchange, std::slice::from_ref(directory), None)?;
+    let Plan { desk, key, mut notes } = plan(options, exchange, std::slice::from_ref(directory))?;
 
     let mut files = Vec::new();
     let key_files = key.iter().flat_map(|key| node_files::key_files(&options.name, key));
@@ -236,12 +232,7 @@ fn add_without_folder(options: &Account, exchange: &Exchange) -> Result<Report> 
 
 /// Checks the key and the desk file, and asks the exchange for what is new. `key_holders` are the directories
 /// that get the key.
-fn plan(
-    options: &Account,
-    exchange: &Exchange,
-    key_holders: &[PathBuf],
-    folder: Option<&Folder>,
-) -> Result<Plan> {
+fn plan(options: &Account, exchange: &Exchange, key_holders: &[PathBuf]) -> Result<Plan> {
     let name = &options.name;
     let venue = &exchange.name;
     let path = options.directory.join(desk_file::NAME);
@@ -286,7 +277,6 @@ fn plan(
     }
     desk.add_symbols(venue, exchange.settings.kind.kind(), &symbols)?;
 
-    let strategies_before = desk.strategies().len();
     match new_futures_settings {
         Some(_) if desk.strategy(name).is_some() => {
             let message = format!(
@@ -302,12 +292,6 @@ fn plan(
         }
         None if desk.account(name).is_none() => desk.add_account(name, venue)?,
         None => {}
-    }
-
-    // A running cluster below the feature level of `protect_positions` would refuse the new strategy.
-    let has_new_strategy = desk.strategies().len() > strategies_before;
-    if has_new_strategy && !desk.was_never_applied() && folder.is_some_and(lacks_protection) {
-        notes.push(desk.postpone_protection()?);
     }
 
     notes.push(format!("read the limits of the account {name} in {}: they begin small", path.display()));
@@ -328,15 +312,6 @@ fn plan(
         ));
     }
     Ok(Plan { desk, key: chosen.map(|chosen| chosen.key), notes })
-}
-
-/// Returns whether the folder's cluster answers with a feature level that has no `protect_positions`.
-fn lacks_protection(folder: &Folder) -> bool {
-    let has_level = block_on(async {
-        let client = folder.client()?;
-        Ok(tokio::time::timeout(LEVEL_TIMEOUT, client.has_level(domain::level::PROTECTION.0)).await??)
-    });
-    matches!(has_level, Ok(false))
 }
 
 fn read_key<T>(file: &Path, read: fn(&Path) -> Result<T, String>) -> Result<T, Failure> {

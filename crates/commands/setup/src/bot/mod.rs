@@ -60,7 +60,7 @@ pub struct Bot {
     /// Also set the variables that this bot needs. Default: freqtrade if COMMAND starts it directly.
     #[arg(long, conflicts_with = "own_lease", ignore_case = true)]
     preset: Option<Preset>,
-    /// On Spot, show the bot only the strategy's position in each coin that it trades.
+    /// On Spot, show the bot only its strategy's own coins, even if that has `long_only = false`.
     #[arg(long, requires = "exchange_port")]
     own_balances: bool,
     /// Let the standby take over if the bot gives no sign of life for this long.
@@ -198,7 +198,7 @@ impl Bot {
         if let Some(preset) = self.preset {
             launcher += &format!(" --preset {}", preset.name());
         }
-        if self.own_balances && !self.is_known() {
+        if self.own_balances {
             launcher += " --own-balances";
         }
         if let Some(timeout) = self.watchdog {

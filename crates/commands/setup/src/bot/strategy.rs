@@ -55,7 +55,7 @@ impl<'a> Strategy<'a> {
         // A strategy that the cluster has can lack only its standby. A new one is added to the file, unless
         // the file has it already.
         let mut notes = vec![format!("the desk has the new strategy {}", bot.name)];
-        let has_new_standby = file.add_standby(&bot.name)?;
+        let has_new_standby = file.add_bot_settings(&bot.name, &bot.account)?;
         if let Some(strategy) = desk.strategies.iter_mut().find(|strategy| strategy.id == bot.name) {
             // The cluster follows only a `standbys_min` that this run has added to the file, and only from 0.
             if !has_new_standby || strategy.standbys_min > 0 {
@@ -63,12 +63,14 @@ impl<'a> Strategy<'a> {
             }
             strategy.standbys_min = 1;
             notes = vec![format!("the strategy {} now has standbys_min = 1", bot.name)];
+
+            let in_file = file.strategy(&bot.name).and_then(|it| it.cancel_after_lease_loss_ms);
+            if let Some(delay_ms) = in_file.filter(|_| strategy.cancel_after_lease_loss_ms.is_none()) {
+                strategy.cancel_after_lease_loss_ms = Some(delay_ms);
+                notes.push(format!("it also has cancel_after_lease_loss_ms = {delay_ms}"));
+            }
         } else if file.strategy(&bot.name).is_none() {
             file.add_bot(&bot.name, &bot.account)?;
-            // Below this feature level the cluster would refuse the new strategy's `protect_positions`.
-            if !client.has_level(domain::level::PROTECTION.0).await.map_err(Failure::from)? {
-                notes.push(file.postpone_protection()?);
-            }
         }
 
         // Only this strategy is copied from the file, so its other edits stay unapplied.

@@ -75,7 +75,7 @@ pub fn draft(day_offset_minutes: i32) -> Draft {
             symbol_limits: BTreeMap::new(),
             keep_stops: false,
             protect_positions: false,
-            stop_required: false,
+            stop_required: None,
             standbys_min: 0,
         }],
         day_offset_minutes,

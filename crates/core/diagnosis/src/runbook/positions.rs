@@ -47,10 +47,9 @@ pub(super) const RUNBOOKS: &[Runbook] = &[
         meaning: "A Spot stop would sell more than its position, which an operator has lowered. The rest \
                   would come from your holdings.",
         steps: &[
-            "Leave the stop, because it is the only one of these coins. Correct the size of the trade in \
-             the bot.",
-            "If the bot cancels a stop before it places the next, lend the strategy the missing coins with \
-             the problem's `next`. Take them back once it has moved the stop.",
+            "On a gateway account the cluster replaces the stop by one that fits, as soon as it can send \
+             orders. On a direct account, cancel the stop at the exchange.",
+            "Correct the size of the trade in the bot, so that its next stop fits.",
         ],
         manual: "protection.md#a-stop-that-cannot-be-replaced-stays",
     },
@@ -145,7 +144,7 @@ pub(super) const RUNBOOKS: &[Runbook] = &[
         code: "trades_unassigned",
         severity: "warning",
         meaning: "A trade by hand goes against a strategy's position, so that strategy may close less than \
-                  it holds.",
+                  it holds. On Spot its bot can neither sell those coins nor move their stop.",
         steps: &[
             "If the trade concerned your long-term coins, run the `tenure position adjust` that the problem \
              shows.",

@@ -180,9 +180,9 @@ pub(super) const RUNBOOKS: &[Runbook] = &[
     Runbook {
         code: "bot_missing",
         severity: "warning",
-        meaning: "A strategy with `standbys_min` has a position or open orders, and its lease has been free \
-                  for 30 s, or its bot reports that it has stopped. Its stops rest at the exchange, but no \
-                  bot moves them.",
+        meaning: "A strategy has a position or open orders, and no bot for 30 s: the last one has failed or \
+                  lost its lease. With `standbys_min`, a bot that has stopped counts too. Its stops rest at \
+                  the exchange, but no bot moves them.",
         steps: &[
             "Make sure that the bot does not now run outside the cluster. A second one would act on the \
              same trades.",
@@ -195,8 +195,8 @@ pub(super) const RUNBOOKS: &[Runbook] = &[
     Runbook {
         code: "bot_crash_loop",
         severity: "warning",
-        meaning: "The bot of a strategy with `standbys_min` has failed or lost its lease three times within \
-                  five minutes.",
+        meaning: "The bot of a strategy has failed or lost its lease three times within five minutes. \
+                  Without `standbys_min` that is a problem only while it has a position or open orders.",
         steps: &[
             "Run `tenure lease history NAME`. `failed` means that the bot has ended with an error or has \
              hung, and `expired` that its machine has stopped renewing.",

@@ -13,7 +13,7 @@ use crate::trading::command::{TradingAction, TradingAnswer};
 use crate::trading::journal::Kind;
 use crate::trading::lease_loss::GrantEnd;
 use crate::trading::{SwitchResult, Trading};
-use crate::{AccountId, Answer, FeatureLevel, Key, Refusal, level};
+use crate::{AccountId, Answer, Audit, FeatureLevel, Key, Refusal, level};
 
 /// Applies a command on an order. Orders that keep failing are a halt of trading, so its result is counted.
 pub(crate) fn apply_order(desk: &mut DeskMut<'_>, action: OrderAction) -> Result<Answer, Refusal> {
@@ -185,12 +185,12 @@ pub(crate) fn advance(desk: &mut DeskMut<'_>) {
 }
 
 /// Follows the leases that have another holder, or none. `end` is the way in which the last command frees
-/// a lease.
-pub(crate) fn follow_leases(desk: &mut DeskMut<'_>, changed: &BTreeSet<Key>, end: GrantEnd) {
+/// a lease. `ttl_ms` is the longest TTL of those that have expired.
+pub(crate) fn follow_leases(desk: &mut DeskMut<'_>, changed: &BTreeSet<Key>, end: GrantEnd, ttl_ms: u64) {
     bots::update_lease_timers(desk, end);
     protection::on(desk, Event::BotsEnded(changed));
     if end != GrantEnd::Ordinary {
-        protection::on(desk, Event::BotsFailed(changed));
+        protection::on(desk, Event::BotsFailed { leases: changed, silent_ms: ttl_ms });
     }
 }
 
@@ -202,8 +202,8 @@ pub(crate) fn follow_epoch(desk: &mut DeskMut<'_>, wall_ms: i64) {
     bots::update_lease_timers(desk, GrantEnd::Ordinary);
 }
 
-/// Brings the records up to the rules of a feature level that was just raised from `before`, at `wall_ms`.
-pub(crate) fn follow_level(desk: &mut DeskMut<'_>, before: FeatureLevel, wall_ms: i64) {
+/// Brings the records up to the rules of a feature level that was just raised from `before`, with `audit`.
+pub(crate) fn follow_level(desk: &mut DeskMut<'_>, before: FeatureLevel, audit: &Audit) {
     let raised = desk.clock.level;
     let has_reached = |level| before < level && level <= raised;
 
@@ -221,10 +221,15 @@ pub(crate) fn follow_level(desk: &mut DeskMut<'_>, before: FeatureLevel, wall_ms
 
     // The journal of each account opens with the sums that it has now.
     if has_reached(level::JOURNAL)
-        && let Some(recount) = Recount::begin(desk.view(), Cause::new(Kind::Opening, wall_ms))
+        && let Some(recount) = Recount::begin(desk.view(), Cause::new(Kind::Opening, audit.wall_ms))
     {
         recount.end(desk);
         journal::write_entries(desk);
+    }
+
+    if has_reached(level::SAFE_DEFAULTS) {
+        protection::on(desk, Event::MadeDefault);
+        controls::write_safe_defaults(desk, audit);
     }
 }
 

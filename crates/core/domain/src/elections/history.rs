@@ -10,6 +10,9 @@ use crate::limits::{GRANT_HOLDER_BYTES_MAX, GRANTS_PER_LEASE_MAX};
 use crate::reliability::spans::Span;
 use crate::{LogTime, Token, Value};
 
+/// Beginning of the name of a holder that only runs an operator's command, and is no bot.
+pub const BY_HAND_HOLDER: &str = "by-hand:";
+
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct History {
     /// The records are complete from here on.
@@ -72,6 +75,11 @@ impl History {
     /// Returns the grant of the present holder.
     pub fn present(&self) -> Option<&Grant> {
         self.grants.back().filter(|grant| grant.end.is_none())
+    }
+
+    /// Returns the grants without those for orders by hand, the oldest first.
+    pub(crate) fn of_bots(&self) -> impl DoubleEndedIterator<Item = &Grant> {
+        self.grants.iter().filter(|grant| !grant.holder.starts_with(BY_HAND_HOLDER))
     }
 
     /// Returns the time since which the lease has no holder; `None` while it has one.

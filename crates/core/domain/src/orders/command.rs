@@ -232,6 +232,8 @@ pub struct Signing {
     /// Milliseconds since 1970.
     pub wall_ms: i64,
     pub window_ms: u64,
+    /// Quantity of the order, if the cluster has cut that of its request.
+    pub cut_quantity: Option<Decimal>,
 }
 
 impl OrderAction {
@@ -415,9 +417,12 @@ impl OrderAnswer {
 impl Signing {
     /// Adds every field to a digest. A missing client order id is hashed as the empty text.
     fn feed(&self, hasher: &mut Hasher) {
-        let Self { client_order_id, wall_ms, window_ms } = self;
+        let Self { client_order_id, wall_ms, window_ms, cut_quantity } = self;
         let client_order_id = client_order_id.map_or_else(LeanString::new, |id| id.to_lean_string());
         hasher.bytes(client_order_id.as_bytes()).i64(*wall_ms).u64(*window_ms);
+        if let Some(quantity) = cut_quantity {
+            quantity.feed(hasher.bytes(b"cut"));
+        }
     }
 }
 

@@ -84,6 +84,10 @@ impl Order {
     /// Returns the id under which the bot of an adopted order knew it: its id in the lost cluster, or else
     /// the venue's. A stop on futures keeps its id as a stop.
     pub fn former_id(&self) -> Option<String> {
+        if let Some(intent) = self.intent() {
+            return intent.options.former_id.map(|id| id.to_string());
+        }
+
         let external = self.as_external().filter(|_| self.is_adopted())?;
         if let Some(restored) = external.restored {
             return Some(restored.order.to_string());

@@ -172,7 +172,7 @@ impl Intent {
 
         // An estimate changes with the market, and a retry must stay the same order.
         if !self.is_by_amount() {
-            quantity.feed(&mut hasher);
+            options.asked_quantity.unwrap_or(*quantity).feed(&mut hasher);
         }
         for number in [price, stop_price] {
             Decimal::feed_option(*number, &mut hasher);

@@ -43,6 +43,11 @@ pub struct Options {
     /// The cluster has added `reduce_only`, because the order passes only as an exit. No client sets it, and
     /// it is in no hash of the intent: a retry is the same order.
     pub made_reducing: bool,
+    /// Quantity of the request, if the cluster has cut the sale to its position. It takes the place of the
+    /// order's quantity in the hashes of the intent, for the same reason.
+    pub asked_quantity: Option<Decimal>,
+    /// Id under which the bot knows the stop that the cluster has replaced by this smaller one.
+    pub former_id: Option<u64>,
 }
 
 /// Price that triggers a stop on futures.
@@ -88,6 +93,11 @@ impl Options {
         *self == Self::default()
     }
 
+    /// Returns the options for the cluster's copy of a stop, which is in no list and answers no request.
+    pub(crate) fn for_copy(&self) -> Self {
+        Self { list_name: None, asked_quantity: None, former_id: None, ..self.clone() }
+    }
+
     /// Returns whether an option is set that needs [`FUTURES_ORDERS`](crate::level::FUTURES_ORDERS).
     pub fn needs_level_7(&self) -> bool {
         self.price_protect || self.expires_with_position || self.expires_at_ms.is_some()
@@ -110,6 +120,8 @@ impl Options {
             venue_strategy_id: _,
             venue_strategy_type: _,
             made_reducing: _,
+            asked_quantity: _,
+            former_id: _,
         } = self;
 
         if let Some(delta_bps) = trailing_delta_bps {

@@ -89,6 +89,12 @@ impl Order {
         if self.intent().is_some_and(|intent| intent.options.made_reducing) {
             hasher.bytes(b"made reducing");
         }
+        if let Some(intent) = self.intent().filter(|intent| intent.options.asked_quantity.is_some()) {
+            intent.quantity.feed(hasher.bytes(b"cut"));
+        }
+        if let Some(id) = self.intent().and_then(|intent| intent.options.former_id) {
+            hasher.bytes(b"former id").u64(id);
+        }
         if *is_closing {
             hasher.bytes(b"closing");
         }

@@ -143,9 +143,8 @@ impl State {
                 Answer::Done
             }
             Action::RaiseLevel { level, audit } => {
-                let wall_ms = audit.wall_ms;
-                self.audit(at, *audit)?;
-                Answer::Changed(self.raise_level(at, level, wall_ms))
+                self.audit(at, (*audit).clone())?;
+                Answer::Changed(self.raise_level(at, level, &audit))
             }
             Action::BeginEpoch { after, share, audit } => {
                 let wall_ms = audit.wall_ms;

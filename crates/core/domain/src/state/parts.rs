@@ -38,8 +38,9 @@ impl State {
 // Changes that concern several parts.
 impl State {
     /// Passes on the changes of the named leases, which any command on keys can grant or free. `end` is the
-    /// way in which the last command frees one.
-    pub(super) fn follow_leases(&mut self, at: Position, end: GrantEnd) {
+    /// way in which the last command frees one. `ttl_ms` is the longest TTL of the desk's leases that have
+    /// expired.
+    pub(super) fn follow_leases(&mut self, at: Position, end: GrantEnd, ttl_ms: u64) {
         let mut changed = self.keys.take_changed_reserved();
         if changed.is_empty() {
             return;
@@ -54,7 +55,7 @@ impl State {
 
         changed.retain(|key| self.keys.reserved().is_desk_lease(key));
         if !changed.is_empty() {
-            desk::apply::follow_leases(&mut self.desk_mut(at), &changed, end);
+            desk::apply::follow_leases(&mut self.desk_mut(at), &changed, end, ttl_ms);
             self.recorder().follow_bot_gaps(end);
         }
     }
@@ -70,7 +71,7 @@ impl State {
     }
 
     /// Raises the feature level, and brings the parts up to its rules. Returns whether the level was lower.
-    pub(super) fn raise_level(&mut self, at: Position, level: FeatureLevel, wall_ms: i64) -> bool {
+    pub(super) fn raise_level(&mut self, at: Position, level: FeatureLevel, audit: &Audit) -> bool {
         let before = self.clock.level;
         let lost = self.monitor().lost_records();
         self.clock.level = before.max(level);
@@ -80,7 +81,7 @@ impl State {
             self.keys.trace(self.clock.serial);
         }
         elections::follow_names(self);
-        desk::apply::follow_level(&mut self.desk_mut(at), before, wall_ms);
+        desk::apply::follow_level(&mut self.desk_mut(at), before, audit);
 
         // This does nothing if the new level is still too low.
         if before < level::STANDBYS {

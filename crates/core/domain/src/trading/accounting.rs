@@ -238,6 +238,7 @@ impl Trading {
                 self.forget_old_fees_if_flat(&key);
             }
         }
+        self.follow_assigned_sales(adjustment);
     }
 
     /// Returns the one price at which an adjustment moves its quantity out of its source and into its target.

@@ -20,6 +20,7 @@ use crate::trading::strategy::Strategy;
 use crate::trading::venue::{Instrument, Market, Venue};
 use crate::{AccountId, StrategyId, Symbol, VenueId};
 
+mod defaults;
 mod draft;
 
 /// Configuration that has not been validated.
@@ -354,6 +355,22 @@ impl Configuration {
             Some(symbol) => by_symbol.get(symbol),
             None => Some(for_all),
         }
+    }
+
+    /// Returns the tables of limits whose `long_only` holds for a position. The narrowest table that has the
+    /// setting decides, so a `false` overrules every wider one.
+    pub fn long_only_tables(&self, position: &PositionKey) -> Vec<LimitKey> {
+        let keys = LimitKey::all(&position.account, position.holder.strategy(), &position.symbol);
+        let written = Vec::from_iter(keys.filter_map(|key| Some((self.limits(&key)?.long_only?, key))));
+
+        let narrowest_opt_out = written.iter().filter(|(holds, _)| !holds).map(|(_, key)| key.depth()).max();
+        let is_overruled = |key: &LimitKey| Some(key.depth()) < narrowest_opt_out;
+        written.into_iter().filter(|(holds, key)| *holds && !is_overruled(key)).map(|(_, key)| key).collect()
+    }
+
+    /// Returns whether a position must not become short.
+    pub fn is_long_only(&self, position: &PositionKey) -> bool {
+        !self.long_only_tables(position).is_empty()
     }
 
     /// Returns whether the scope of a switch exists, so that a typing error is reported to the operator.

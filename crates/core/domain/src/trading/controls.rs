@@ -101,7 +101,7 @@ pub enum Control {
 pub enum Effect {
     Applies,
     Passes,
-    /// The control applies unless its table of limits has `limit_exits = false`.
+    /// The control applies only if its table of limits has `limit_exits = true`.
     ByLimitExits,
     /// The control applies unless the operator has asked to keep stops.
     ByKeepStops,
@@ -127,7 +127,7 @@ pub struct Circumstances {
     pub waivers: Waivers,
 }
 
-/// The *waivers* of an order: the grounds on which `protect_positions` lets it pass a control.
+/// The *waivers* of an order: the grounds on which protection lets it pass a control.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Waivers {
     /// Its position is protected.
@@ -140,6 +140,8 @@ pub struct Waivers {
     pub allowance: bool,
     /// It can take the place of a stop that its position has lost or given up.
     pub successor: bool,
+    /// Its futures position has no stop, which could close it before a reversal.
+    pub no_stop: bool,
 }
 
 impl Default for Circumstances {
@@ -231,13 +233,13 @@ words! {
     Effect {
         Applies => "applies",
         Passes => "passes",
-        ByLimitExits => "passes with `limit_exits = false`",
+        ByLimitExits => "passes without `limit_exits = true`",
         ByKeepStops => "stays with `keep_stops`",
-        ByMissingStop => "passes for an uncovered part ¹",
-        ByOnlyExit => "passes one at a time ¹",
-        ByAllowance => "has an allowance ¹",
-        BySuccessor => "has an allowance after a canceled or lost stop ¹",
-        ByProtection => "passes ¹",
+        ByMissingStop => "passes for an uncovered part",
+        ByOnlyExit => "passes one at a time",
+        ByAllowance => "has an allowance",
+        BySuccessor => "has an allowance after a canceled or lost stop",
+        ByProtection => "passes",
     }
 }
 

@@ -232,7 +232,7 @@ impl Strategy {
             ("cancel_after_lease_loss_ms", or_none(*cancel_after_lease_loss_ms)),
             ("keep_stops", or_none(keep_stops.then_some(true))),
             ("protect_positions", or_none(protect_positions.then_some(true))),
-            ("stop_required", or_none(stop_required.then_some(true))),
+            ("stop_required", or_none(*stop_required)),
             ("standbys_min", or_none((*standbys_min > 0).then_some(standbys_min))),
         ]
     }
@@ -255,7 +255,7 @@ impl Limits {
             ("daily_loss_max", or_none(self.daily_loss_max.map(Decimal::shortest))),
             ("duplicate_window_ms", or_none(*duplicate_window_ms)),
             ("limit_exits", or_none(self.limit_exits)),
-            ("long_only", or_none(self.long_only.then_some(true))),
+            ("long_only", or_none(self.long_only)),
         ]
     }
 }

@@ -10,6 +10,7 @@
 
 use crate::limits::EXIT_EXCESS_BPS_MAX;
 use crate::orders::intent::{Intent, Side};
+use crate::trading::check::Overlap;
 use crate::trading::controls::Class;
 use crate::trading::risk_view::RiskView;
 use crate::trading::scope::{Holder, PositionKey, Unassigned};
@@ -38,8 +39,29 @@ impl RiskView<'_> {
         room.max(Total::ZERO)
     }
 
-    /// Returns the greatest quantity that a strategy can sell without going short. Unassigned trades do not
-    /// lower it: they make no strategy short.
+    /// Returns whether no sale of a position may exceed its [own coins](Self::own_coins).
+    pub fn sells_only_own_coins(&self, key: &PositionKey) -> bool {
+        let configuration = &self.trading.configuration;
+        self.level >= level::OWN_COINS
+            && key.holder.strategy().is_some()
+            && configuration.market_of(&key.account) == Market::Spot
+            && configuration.is_long_only(key)
+    }
+
+    /// Returns the greatest quantity of a new sale of own coins. Below zero, the other open sales exceed them.
+    pub(crate) fn room_for_sale(&self, key: &PositionKey, overlap: Overlap) -> Total {
+        let committed = self.exposures.own(key).sell.plus(self.restored_sales_of(key));
+        let unsold = self.own_coins(key).minus(committed);
+        match overlap {
+            Overlap::None | Overlap::Leg { .. } | Overlap::Both => unsold,
+            Overlap::Greater { quantity, .. } => unsold.plus(quantity),
+            // An order can always become smaller.
+            Overlap::Amendment { quantity, .. } => unsold.max(Total::ZERO).plus(quantity),
+        }
+    }
+
+    /// Returns the greatest quantity that a strategy can sell without going short, where it may sell more than
+    /// its own coins. Unassigned trades do not lower it: they make no strategy short.
     pub fn sellable(&self, key: &PositionKey) -> Total {
         let position = self.confirmed_position(key, Side::Sell);
         let committed = self.exposures.own(key).sell.plus(self.restored_sales_of(key));
@@ -66,10 +88,15 @@ impl RiskView<'_> {
         offered.minus(sellable_by_others).max(Total::ZERO)
     }
 
-    /// Returns the coins of a spot position that are certainly left to sell, without any allowance for fees:
-    /// a sale beyond them would take from the holdings. Below zero, the open sales exceed the position.
+    /// Returns the own coins of a spot position that are left to sell. Below zero, the open sales exceed them.
     pub(crate) fn certainly_held(&self, key: &PositionKey) -> Total {
-        let in_symbol = self.left_in_symbol(key);
+        self.own_coins(key).minus(self.open_against(key, Side::Sell))
+    }
+
+    /// Returns the *own coins* of a spot position: those that it certainly has, without any allowance for fees.
+    /// A sale beyond them could take from the holdings.
+    pub fn own_coins(&self, key: &PositionKey) -> Total {
+        let in_symbol = self.undoubted(key);
         let venue = self.trading.configuration.venue_of(&key.account);
         let Some((venue, coin)) = venue.zip(self.trading.base_of(key)) else { return in_symbol };
 
@@ -77,10 +104,13 @@ impl RiskView<'_> {
         // coin.
         let mut elsewhere = Total::ZERO;
         for (symbol, instrument) in venue.symbols.iter().filter(|(symbol, _)| **symbol != key.symbol) {
-            let other = PositionKey { symbol: symbol.clone(), ..key.clone() };
+            let other = || PositionKey { symbol: symbol.clone(), ..key.clone() };
             if instrument.base == *coin {
-                elsewhere = elsewhere.plus(self.left_in_symbol(&other));
+                let other = other();
+                elsewhere =
+                    elsewhere.plus(self.undoubted(&other)).minus(self.open_against(&other, Side::Sell));
             } else if instrument.quote == *coin {
+                let other = other();
                 let cost = self.trading.profits.sums.get(&other).map_or(Total::ZERO, |sums| sums.cost);
                 let spent = cost.plus(self.trading.fee(&other, coin)).max(Total::ZERO);
                 elsewhere = elsewhere.minus(spent);
@@ -91,11 +121,17 @@ impl RiskView<'_> {
         in_symbol.plus(elsewhere.min(Total::ZERO))
     }
 
-    /// Returns a position less the unassigned and the open sales in its symbol.
-    fn left_in_symbol(&self, key: &PositionKey) -> Total {
-        let position =
-            self.confirmed_position(key, Side::Sell).minus(self.all_unassigned_against(key, Side::Sell));
-        position.minus(self.open_against(key, Side::Sell))
+    /// Returns a position less the unassigned sales in its symbol.
+    fn undoubted(&self, key: &PositionKey) -> Total {
+        self.confirmed_position(key, Side::Sell).minus(self.all_unassigned_against(key, Side::Sell))
+    }
+
+    /// Returns the coins of a spot position that its bot can take for its own, although it does not have them:
+    /// the fees of its open trade, and what it has spent in other symbols.
+    pub(crate) fn overlooked_coins(&self, key: &PositionKey) -> Total {
+        let closed = self.trading.protection.closed_fees.get(key).copied().unwrap_or_default();
+        let fees = self.fees_in_coin(key).minus(closed).max(Total::ZERO);
+        fees.plus(self.confirmed_position(key, Side::Sell).minus(self.own_coins(key)))
     }
 
     /// Returns the quantity that exits on a side can have together; zero if that side does not close the
@@ -116,8 +152,8 @@ impl RiskView<'_> {
     }
 
     /// Returns the quantity that the protective stops of a position can have together. Small unassigned
-    /// trades do not lower it: one of them would cost every strategy in the symbol its whole stop. With
-    /// `protect_positions` no trade by hand does.
+    /// trades do not lower it: one of them would cost every strategy in the symbol its whole stop. In a
+    /// protected position no trade by hand does.
     pub fn protectable(&self, key: &PositionKey, side: Side) -> Total {
         let has_restored = key.holder == Holder::Restored
             || !self.unassigned_against(key, side, Unassigned::Restored).is_zero();
@@ -182,7 +218,11 @@ impl RiskView<'_> {
 
     /// Returns the quantity of the unassigned trades that are on the side which closes a position.
     pub fn unassigned_against(&self, key: &PositionKey, side: Side, holder: Unassigned) -> Total {
-        self.confirmed_position(&key.held_by(holder.into()), side).negated().max(Total::ZERO)
+        let are_sales_by_hand = holder == Unassigned::ByHand && side == Side::Sell;
+        match self.trading.doubt(key, self.level).filter(|_| are_sales_by_hand) {
+            Some(doubt) => doubt,
+            None => self.confirmed_position(&key.held_by(holder.into()), side).negated().max(Total::ZERO),
+        }
     }
 
     /// Returns the side that closes a position: in hedge mode by its position side, and otherwise by its
@@ -207,17 +247,21 @@ impl RiskView<'_> {
             return Total::ZERO;
         }
 
+        // Fees have made only a long position smaller, so a buy gets no allowance for them.
+        let fees = closed_by(side, self.fees_in_coin(key)).max(Total::ZERO);
+        let allowance = fees.min(excess_max(position));
+        position.plus(allowance)
+    }
+
+    /// Returns the fees in the base asset that have made a position smaller than its purchases.
+    fn fees_in_coin(&self, key: &PositionKey) -> Total {
         // An operator assigns a restored purchase without its fee, which stays in the books of the restored
         // trades.
         let mut fees = self.trading.recent_fees(key);
         if self.level >= level::PROTECTION && key.holder.strategy().is_some() {
             fees = fees.plus(self.trading.base_fee(&key.held_by(Holder::Restored)));
         }
-
-        // Fees have made only a long position smaller, so a buy gets no allowance for them.
-        let fees = closed_by(side, fees).max(Total::ZERO);
-        let allowance = fees.min(excess_max(position));
-        position.plus(allowance)
+        fees
     }
 
     /// Returns the quantity of the open orders on a side that compete for a position: its own, and the

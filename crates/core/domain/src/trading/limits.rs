@@ -33,10 +33,10 @@ pub struct Limits {
     /// Duplicate window in milliseconds: for this long after an order, an identical one under another key is
     /// rejected.
     pub duplicate_window_ms: Option<u64>,
-    /// Whether the limits on size apply to exits too. `None`: the desk file does not set it, and they do.
+    /// Whether the limits on size apply to exits too. They do with `None`, which only old desks have.
     pub limit_exits: Option<bool>,
-    /// Whether a strategy must not sell more than its position.
-    pub long_only: bool,
+    /// Whether a strategy must not sell more than its position. `None`: a wider table decides.
+    pub long_only: Option<bool>,
 }
 
 /// Rate limit on orders and cancels: at most `count` in any `per_ms` milliseconds. A replace counts as two.
@@ -77,8 +77,12 @@ impl Limits {
         if let Some(loss) = self.daily_loss_max {
             loss.feed(hasher.bytes(b"daily loss"));
         }
-        if self.limit_exits.is_some() || self.long_only {
-            hasher.bytes(b"exits").option(self.limit_exits.map(u64::from)).u64(self.long_only.into());
+        let long_only = self.long_only == Some(true);
+        if self.limit_exits.is_some() || long_only {
+            hasher.bytes(b"exits").option(self.limit_exits.map(u64::from)).u64(long_only.into());
+        }
+        if self.long_only == Some(false) {
+            hasher.bytes(b"may go short");
         }
     }
 }

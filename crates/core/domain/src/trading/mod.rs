@@ -71,6 +71,7 @@ pub mod records;
 mod remainders;
 pub mod reserve;
 mod risk_view;
+mod sales_by_hand;
 pub mod scope;
 pub mod strategy;
 pub mod suspension;

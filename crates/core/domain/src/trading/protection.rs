@@ -25,6 +25,30 @@ pub struct Protection {
     pub entered_beside_exits: BTreeMap<SymbolSide, Total>,
     /// Coins that the closed trades of a strategy have left in its Spot position. Never zero.
     pub remainders: BTreeMap<PositionKey, Total>,
+    /// Fees in the base asset of those closed trades. They explain no later sale. Never zero.
+    pub closed_fees: BTreeMap<PositionKey, Total>,
+    /// Unassigned sales under the key of the Spot position `by hand`.
+    pub sales_by_hand: BTreeMap<PositionKey, SalesByHand>,
+    /// Part of a position that those sales may have closed. Never zero.
+    pub doubts: BTreeMap<PositionKey, Total>,
+    /// Only a position that has had a stop, or whose predecessor has, is listed.
+    pub stop_habits: BTreeMap<PositionKey, StopHabit>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct SalesByHand {
+    /// Sum of the sales, whatever was bought by hand. Above zero in the state.
+    pub quantity: Total,
+    /// Time of the last one at the exchange, in milliseconds since 1970.
+    pub last_ms: i64,
+}
+
+/// Present position of a bot that uses stops.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct StopHabit {
+    /// Side that closes the position; `None` between two positions.
+    pub side: Option<Side>,
+    pub has_had_stop: bool,
 }
 
 /// A *watch* is the recent history of the stops and exits of one open position, such as how its last stop has
@@ -34,7 +58,7 @@ pub struct Watch {
     /// Side that closes the position. A position that has changed its side is a new one.
     pub side: Side,
     pub ended_stop: Option<EndedStop>,
-    /// Time since which a part of the position has no cover. Only kept with `stop_required`.
+    /// Time since which a part of the position has no cover. Only kept if it must have a stop.
     pub uncovered_since: Option<LogTime>,
     /// Serial at which an operator has accepted that the position lacks cover.
     pub acknowledged: Option<Serial>,
@@ -125,7 +149,17 @@ pub struct FailedExits {
 impl Protection {
     /// Adds all records to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
-        let Self { watches, exit_clocks, old_fees, entered_beside_exits, remainders } = self;
+        let Self {
+            watches,
+            exit_clocks,
+            old_fees,
+            entered_beside_exits,
+            remainders,
+            closed_fees,
+            sales_by_hand,
+            doubts,
+            stop_habits,
+        } = self;
         for (key, watch) in watches {
             key.feed(hasher.bytes(b"watch"));
             watch.feed(hasher);
@@ -144,6 +178,22 @@ impl Protection {
         for (key, remainder) in remainders {
             key.feed(hasher.bytes(b"remainder"));
             remainder.feed(hasher);
+        }
+        for (key, fees) in closed_fees {
+            key.feed(hasher.bytes(b"closed fees"));
+            fees.feed(hasher);
+        }
+        for (key, SalesByHand { quantity, last_ms }) in sales_by_hand {
+            key.feed(hasher.bytes(b"sales by hand"));
+            quantity.feed(hasher.i64(*last_ms));
+        }
+        for (key, doubt) in doubts {
+            key.feed(hasher.bytes(b"doubt"));
+            doubt.feed(hasher);
+        }
+        for (key, StopHabit { side, has_had_stop }) in stop_habits {
+            key.feed(hasher.bytes(b"stop habit"));
+            hasher.option(side.map(|side| side as u64)).u64((*has_had_stop).into());
         }
     }
 }

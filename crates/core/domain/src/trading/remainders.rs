@@ -4,6 +4,7 @@
 //! For the bot that trade is closed, but the position keeps 0.00000849. If the cluster sold such coins
 //! together with the open trade, the bot would see a sale that exceeds its trade, and never book it.
 
+use crate::trading::exposure::update_or_remove;
 use crate::trading::records::Trading;
 use crate::trading::scope::PositionKey;
 use crate::trading::total::Total;
@@ -18,6 +19,12 @@ impl Trading {
     /// Returns a position as its bot knows it: what was bought since it was last closed, less fees and sales.
     pub fn open_trade(&self, key: &PositionKey) -> Total {
         self.held(key).minus(self.remainder(key))
+    }
+
+    /// Records the fees in the base asset so far, so that they excuse no later sale beyond the position.
+    pub(crate) fn close_fees(&mut self, key: &PositionKey) {
+        let fees = self.recent_fees(key);
+        update_or_remove(&mut self.protection.closed_fees, key.clone(), |_| fees);
     }
 
     /// Counts all that is left of a position as its remainder, because its bot has closed its trade.

@@ -22,12 +22,13 @@ pub struct Strategy {
     /// Time without a holder of the lease after which the leader cancels the strategy's orders on gateway
     /// accounts.
     pub cancel_after_lease_loss_ms: Option<u64>,
-    /// Whether those cancels leave protective stops.
+    /// Whether those cancels leave protective stops. Only old desks lack this and the next setting.
     pub keep_stops: bool,
-    /// Whether its stops and exits get the privileges of `docs/protection.md` on gateway accounts.
+    /// Whether its stops and exits get the privileges of `docs/protection.md`.
     pub protect_positions: bool,
-    /// Whether a position that stays without a stop is a problem in `tenure status`.
-    pub stop_required: bool,
+    /// Whether a position that stays without a stop is a problem in `tenure status`. `None`: it is, if that
+    /// position or the previous one in its symbol has had a stop.
+    pub stop_required: Option<bool>,
     /// Number of processes that must wait for the lease. Fewer are a problem in `tenure status`.
     pub standbys_min: u32,
     pub limits: Limits,
@@ -78,8 +79,8 @@ impl Strategy {
         if *protect_positions {
             hasher.bytes(b"protect positions");
         }
-        if *stop_required {
-            hasher.bytes(b"stop required");
+        if let Some(is_required) = stop_required {
+            hasher.bytes(if *is_required { b"stop required" } else { b"stop optional" });
         }
     }
 }

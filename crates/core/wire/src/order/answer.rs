@@ -12,6 +12,7 @@ use crate::log::order_answer::Answer as Kind;
 use crate::order::client_order_id_of;
 use crate::order::order_of;
 use crate::order::reason::reasons_of;
+use crate::stored::Stored;
 use crate::{DecodeError, log};
 
 impl From<&OrderAnswer> for log::OrderAnswer {
@@ -92,9 +93,9 @@ impl TryFrom<log::OrderAnswer> for OrderAnswer {
 
 impl From<&Signing> for log::Signing {
     fn from(signing: &Signing) -> Self {
-        let Signing { client_order_id, wall_ms, window_ms } = *signing;
+        let Signing { client_order_id, wall_ms, window_ms, cut_quantity } = *signing;
         let client_order_id = client_order_id.map_or_else(LeanString::new, |client| client.to_lean_string());
-        Self { client_order_id, wall_ms, window_ms }
+        Self { client_order_id, wall_ms, window_ms, cut_quantity: cut_quantity.store() }
     }
 }
 
@@ -102,7 +103,7 @@ impl TryFrom<log::Signing> for Signing {
     type Error = DecodeError;
 
     fn try_from(signing: log::Signing) -> Result<Self, DecodeError> {
-        let log::Signing { client_order_id: client, wall_ms, window_ms } = signing;
+        let log::Signing { client_order_id: client, wall_ms, window_ms, cut_quantity } = signing;
 
         // The empty text stands for no id, as in the cancel of an order that this cluster has not placed.
         let client_order_id = if client.is_empty() {
@@ -110,6 +111,7 @@ impl TryFrom<log::Signing> for Signing {
         } else {
             Some(client_order_id_of("Signing.client_order_id", &client)?)
         };
-        Ok(Self { client_order_id, wall_ms, window_ms })
+        let cut_quantity = Stored::load("Signing.cut_quantity", cut_quantity)?;
+        Ok(Self { client_order_id, wall_ms, window_ms, cut_quantity })
     }
 }

@@ -15,7 +15,7 @@ stored_message! {
     Options as log::OrderOptions {
         trailing_delta_bps, self_trade_prevention, venue_strategy_id, venue_strategy_type, quote_quantity,
         list_name, position_side, working_type, close_position, made_reducing, price_protect,
-        expires_with_position, expires_at_ms
+        expires_with_position, expires_at_ms, asked_quantity, former_id
     }
 }
 

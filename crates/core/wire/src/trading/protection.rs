@@ -10,7 +10,8 @@ use domain::orders::OrderId;
 use domain::orders::command::StandIn;
 use domain::trading::command::TradingAction;
 use domain::trading::protection::{
-    EndedStop, FailedExits, OwedStop, Protection, StopEnd, StopTerms, SuccessorPass, Watch,
+    EndedStop, FailedExits, OwedStop, Protection, SalesByHand, StopEnd, StopHabit, StopTerms, SuccessorPass,
+    Watch,
 };
 use domain::trading::scope::SymbolSide;
 use domain::trading::{PositionKey, Total};
@@ -40,7 +41,10 @@ pub(crate) fn action_of(message: log::AcknowledgeLostStop) -> Result<TradingActi
 }
 
 stored! {
-    Protection as log::ProtectionRow { watches, exit_clocks, old_fees, entered_beside_exits, remainders }
+    Protection as log::ProtectionRow {
+        watches, exit_clocks, old_fees, entered_beside_exits, remainders, closed_fees, sales_by_hand, doubts,
+        stop_habits
+    }
     OwedStop as row::OwedStop { terms, since: since_ns, attempts }
     StopTerms as row::StopTerms { trader, stop_price, price, trailing_delta_bps, working_type }
     StandIn as log::StandIn { position, wall_ms }
@@ -59,6 +63,8 @@ stored_map! {
     OrderId => SuccessorPass as row::Reservation { stop => has_exit }
     StrategyId => LogTime as row::ExitClock { strategy => clock_ns }
     PositionKey => Total as row::OldFees { key => amount }
+    PositionKey => SalesByHand as row::SalesByHand { key => { quantity, last_ms } }
+    PositionKey => StopHabit as row::StopHabit { key => { side, has_had_stop } }
     SymbolSide => Total as row::Entered { account, symbol, side => quantity }
 }
 

@@ -202,7 +202,7 @@ pub(crate) fn limits() -> Limits {
         duplicate_window_ms: Some(8),
         daily_loss_max: None,
         limit_exits: None,
-        long_only: false,
+        long_only: None,
     }
 }
 
@@ -253,7 +253,7 @@ pub(crate) fn draft() -> Draft {
             symbol_limits: symbol_limits(),
             keep_stops: false,
             protect_positions: false,
-            stop_required: false,
+            stop_required: None,
             standbys_min: 0,
         }],
         day_offset_minutes: -60,

@@ -57,7 +57,7 @@ fn report(fact: Fact) -> Report {
 fn signing() -> Signing {
     let client =
         ClientOrderId { tag: desk::tag(), epoch: Epoch::new(1).expect("small"), order: OrderId(Serial(3)) };
-    Signing { client_order_id: Some(client), wall_ms: -5, window_ms: 2000 }
+    Signing { client_order_id: Some(client), wall_ms: -5, window_ms: 2000, cut_quantity: None }
 }
 
 /// Returns one example of each order command and of each fact in a report, with its name in the golden file.

@@ -43,7 +43,7 @@ fn kill(keep_stops: bool) -> Action {
 fn new_fields_need_level_6() {
     for action in [
         configure(|draft| draft.accounts[0].limits.limit_exits = Some(true)),
-        configure(|draft| draft.strategies[0].limits.long_only = true),
+        configure(|draft| draft.strategies[0].limits.long_only = Some(true)),
         configure(|draft| draft.strategies[0].keep_stops = true),
         configure(|draft| draft.strategies[0].standbys_min = 1),
         configure(|draft| draft.accounts[0].close_on_unknown = true),

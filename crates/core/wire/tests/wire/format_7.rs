@@ -34,7 +34,7 @@ fn new_fields_need_level_7() {
     for action in [
         Action::Order(Box::new(OrderAction::Adopt { adoption, audit: audit() })),
         configure(|draft| draft.strategies[0].protect_positions = true),
-        configure(|draft| draft.strategies[0].stop_required = true),
+        configure(|draft| draft.strategies[0].stop_required = Some(true)),
         Action::Trading(Box::new(acknowledge)),
         Action::Trading(Box::new(TradingAction::RecordLedger { account: name("main"), entry: renumber })),
         submit(|options| options.price_protect = true),

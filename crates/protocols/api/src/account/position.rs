@@ -6,7 +6,7 @@ use domain::orders::PositionSide;
 use domain::trading::command::Adjustment;
 use domain::trading::futures::margin::{MarginView, PositionMargin};
 use domain::trading::position::Position;
-use domain::trading::{Holder, PositionKey};
+use domain::trading::{Holder, Market, PositionKey};
 use domain::trading::{Subject, Total, Unassigned};
 use domain::{AccountId, Decimal, OrderKey, State, StrategyId, Symbol};
 use tonic::Status;
@@ -246,6 +246,7 @@ pub(super) fn all_to_wire(state: &State, positions: Vec<Position>) -> Vec<v1::Po
 fn to_wire(state: &State, position: Position) -> v1::Position {
     let cover = Cover::of_row(state.desk(), &position);
     let entry_price = entry_price(state, &position);
+    let own_quantity = own_quantity(state, &position);
     let is_futures = state
         .trading()
         .configuration
@@ -300,19 +301,31 @@ fn to_wire(state: &State, position: Position) -> v1::Position {
         covered_quantity: Some(cover.quantity.to_string()),
         stop_price: cover.stop_price.map(|price| Total::from(price).to_string()),
         entry_price: entry_price.map(|price| Total::from(price).to_string()),
+        own_quantity: own_quantity.map(|quantity| quantity.to_string()),
     }
+}
+
+/// Returns the coins that a strategy certainly has in a Spot position.
+fn own_quantity(state: &State, position: &Position) -> Option<Total> {
+    let is_spot = state.trading().configuration.market_of(&position.account) == Market::Spot;
+    let key = key_of(position).filter(|_| is_spot)?;
+    Some(state.desk().risk().own_coins(&key).max(Total::ZERO))
 }
 
 /// Returns the average price of a strategy's position. An account has none, because its strategies can be on
 /// opposite sides.
 fn entry_price(state: &State, position: &Position) -> Option<Decimal> {
-    let key = PositionKey {
+    state.trading().average_price(&key_of(position)?)
+}
+
+/// Returns the key of a strategy's row; `None` for that of an account.
+fn key_of(position: &Position) -> Option<PositionKey> {
+    Some(PositionKey {
         account: position.account.clone(),
         symbol: position.symbol.clone(),
         position_side: position.position_side,
         holder: Holder::Strategy(position.strategy.clone()?),
-    };
-    state.trading().average_price(&key)
+    })
 }
 
 fn margin_to_wire(

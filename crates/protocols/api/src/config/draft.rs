@@ -13,7 +13,7 @@ use domain::trading::account::{Account, AccountMode, OnDifference};
 use domain::trading::limits::{Limits, MessageRate};
 use domain::trading::strategy::Strategy;
 use domain::trading::venue::{Instrument, Market, Venue};
-use domain::{Decimal, LeaseName, Symbol, VenueKind};
+use domain::{Decimal, FeatureLevel, LeaseName, Symbol, VenueKind, level};
 use wire::v1;
 
 use super::futures;
@@ -28,14 +28,13 @@ pub(super) fn from_wire(configuration: &v1::Configuration, faults: &mut RequestE
         draft.venues.extend(venue(record, faults));
     }
     for record in accounts {
-        let is_bridged = venues.iter().any(|venue| venue.id == record.venue && !venue.exchange.is_empty());
+        let is_bridged = is_bridged(record, venues);
         if is_bridged {
             check_bridged_account(record, accounts, faults);
         }
 
         // The purpose of a bridge is to watch.
-        let watched = |account: Account| Account { watch: account.watch || is_bridged, ..account };
-        draft.accounts.extend(account(record, faults).map(watched));
+        draft.accounts.extend(account(record, record.watch || is_bridged, faults));
     }
     for record in strategies {
         draft.strategies.extend(strategy(record, faults));
@@ -43,23 +42,48 @@ pub(super) fn from_wire(configuration: &v1::Configuration, faults: &mut RequestE
     draft
 }
 
-/// Returns a warning for each setting that is replaced by its safe value. Desk files of version 0.1.0 can
-/// have them.
+/// Gives a draft the safe values of its feature level. Returns a warning if that level lacks one of its
+/// settings.
+pub(super) fn for_level(draft: Draft, level: FeatureLevel) -> (Draft, Option<String>) {
+    let mut draft = draft.with_safe_defaults(level);
+    if level >= level::SAFE_DEFAULTS || !draft.has_opt_outs() {
+        return (draft, None);
+    }
+
+    draft.drop_opt_outs();
+    let warning = format!(
+        "long_only = false and stop_required = false need feature level {}, and are left out; apply the desk again after \
+         `tenure upgrade finish`",
+        level::SAFE_DEFAULTS
+    );
+    (draft, Some(warning))
+}
+
+/// Returns a warning for each setting of an account that is ignored, or that a saved desk can have unasked.
 pub(super) fn warnings(configuration: &v1::Configuration) -> Vec<String> {
     let mut warnings = Vec::new();
-    for account in configuration.accounts.iter().filter(|account| account.mode() == v1::AccountMode::Gateway)
-    {
+    for account in &configuration.accounts {
         let mut warn = |text| warnings.push(format!("accounts.{}.{text}; remove the setting", account.id));
-        if account.trust_bot_reports {
+        let is_gateway = account.mode() == v1::AccountMode::Gateway;
+        let is_watched = account.watch || is_bridged(account, &configuration.venues);
+
+        if is_gateway && account.trust_bot_reports == Some(true) {
             warn(
                 "trust_bot_reports: true is ignored, because only the exchange reports on a gateway account",
             );
         }
-        if account.reconciliation == Some(false) {
+        if !is_gateway && !is_watched && account.trust_bot_reports == Some(false) {
+            warn("trust_bot_reports: with false every order stays open, because nobody watches this account");
+        }
+        if is_gateway && account.reconciliation == Some(false) {
             warn("reconciliation: false is ignored, because a gateway account is always reconciled");
         }
     }
     warnings
+}
+
+fn is_bridged(account: &v1::Account, venues: &[v1::Venue]) -> bool {
+    venues.iter().any(|venue| venue.id == account.venue && !venue.exchange.is_empty())
 }
 
 fn venue(venue: &v1::Venue, faults: &mut RequestErrors) -> Option<Venue> {
@@ -145,7 +169,7 @@ fn instrument(rules: &v1::Instrument, faults: &mut RequestErrors) -> Option<Inst
     })
 }
 
-fn account(account: &v1::Account, faults: &mut RequestErrors) -> Option<Account> {
+fn account(account: &v1::Account, watch: bool, faults: &mut RequestErrors) -> Option<Account> {
     let at = format!("accounts.{}", account.id);
     faults.set_prefix(&at);
     let id = faults.parse("id", &account.id);
@@ -171,6 +195,7 @@ fn account(account: &v1::Account, faults: &mut RequestErrors) -> Option<Account>
     // ignores.
     let mode = mode?;
     let is_gateway = mode == AccountMode::Gateway;
+    let trusts_bots = !is_gateway && account.trust_bot_reports.unwrap_or(!watch);
     Some(Account {
         id: id?,
         venue: venue?,
@@ -178,9 +203,9 @@ fn account(account: &v1::Account, faults: &mut RequestErrors) -> Option<Account>
         lease: lease.flatten(),
         window_ms: account.window_ms.unwrap_or(WINDOW_MS_DEFAULT),
         // Evidence counts like a report of the exchange. A hint is shown, but settles nothing.
-        bot_reports: if account.trust_bot_reports && !is_gateway { Weight::Evidence } else { Weight::Hint },
+        bot_reports: if trusts_bots { Weight::Evidence } else { Weight::Hint },
         reconciliation: is_gateway || account.reconciliation.unwrap_or(mode.reconciliation_default()),
-        watch: account.watch,
+        watch,
         close_on_unknown: account.close_on_unknown,
         on_difference: match account.on_difference() {
             v1::OnDifference::Unspecified => OnDifference::Warn,
@@ -212,8 +237,9 @@ fn strategy(strategy: &v1::Strategy, faults: &mut RequestErrors) -> Option<Strat
         lease: lease?,
         symbols: symbols?,
         cancel_after_lease_loss_ms: strategy.cancel_after_lease_loss_ms,
-        keep_stops: strategy.keep_stops,
-        protect_positions: strategy.protect_positions,
+        // These two are no choice: `for_level` sets them.
+        keep_stops: false,
+        protect_positions: false,
         stop_required: strategy.stop_required,
         standbys_min: strategy.standbys_min,
         limits: limits_of_all,
@@ -339,7 +365,7 @@ fn account_to_wire(account: &Account) -> v1::Account {
         mode: mode.into(),
         lease: account.lease.as_ref().map(ToString::to_string),
         window_ms: Some(account.window_ms),
-        trust_bot_reports: account.bot_reports == Weight::Evidence,
+        trust_bot_reports: Some(account.bot_reports == Weight::Evidence),
         reconciliation: Some(account.reconciliation),
         watch: account.watch,
         close_on_unknown: account.close_on_unknown,

@@ -137,18 +137,28 @@ impl ConfigService for Config {
         faults.into_result(Reason::Invalid)?;
         let reason = if dry_run { reason } else { require_reason(reason)? };
 
+        let (_, level) = self.read(State::level).await?;
+        let (draft, left_out) = draft::for_level(draft, level);
+
         // Validate without the lock: it takes long for thousands of records.
         let new = Configuration::try_from(draft.clone()).map_err(|problems| misconfigured(&problems))?;
         let compare = |state: &State| {
             let elections = election::check_desk(state, &new);
-            (state.trading().configuration.clone(), risk::warnings(state, &new), elections, state.level())
+            (state.trading().configuration.clone(), risk::warnings(state, &new), elections)
         };
-        let (header, (current, risks, elections, level)) = self.read(compare).await?;
+        let (header, (current, risks, elections)) = self.read(compare).await?;
         futures::require_level(&new, level)?;
 
         let changes = current.diff(&new).iter().map(ToString::to_string).collect();
         let revision = new.revision().to_string();
-        let warnings = [draft::warnings(&configuration), futures::warnings(&new), risks, elections?].concat();
+        let warnings = [
+            draft::warnings(&configuration),
+            Vec::from_iter(left_out),
+            futures::warnings(&new),
+            risks,
+            elections?,
+        ]
+        .concat();
         let response = v1::ApplyResponse { header: None, changes, revision, warnings };
 
         // A dry run proposes nothing, so the expected revision is compared here instead of in the log.

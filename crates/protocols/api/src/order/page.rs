@@ -88,7 +88,7 @@ impl Selection {
         let is_unwanted_external =
             self.filter.strategy.is_some() && !self.include_owned && order.acting_strategy().is_none();
         !is_unwanted_external
-            && (order.is_adopted() || !self.only_adopted)
+            && (!self.only_adopted || order.is_adopted() || order.former_id().is_some())
             && self.filter.meets(order, present)
     }
 }

@@ -124,6 +124,8 @@ fn intent(order: &v1::NewOrder, faults: &mut RequestErrors) -> Option<Intent> {
         expires_at_ms: *expires_at_ms,
         // Only the cluster sets this, when it adds `reduce_only` to a futures order.
         made_reducing: false,
+        asked_quantity: None,
+        former_id: None,
     };
     let (lease, token) = authority(lease, *token, faults).unzip();
 

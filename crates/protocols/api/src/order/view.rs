@@ -49,6 +49,7 @@ const PROTECTIVE_STOP: &str = "protective_stop";
 
 /// Flag of a futures order to which the cluster has added `reduce_only`.
 const MADE_REDUCING: &str = "made_reducing";
+const CUT: &str = "cut";
 
 /// Flag of a trailing stop on futures whose activation price the market has reached.
 const ACTIVATED: &str = "activated";
@@ -247,6 +248,7 @@ impl View<'_> {
             is_protective.then_some(PROTECTIVE_STOP),
             order.is_closing.then_some(CLOSING),
             order.intent().is_some_and(|intent| intent.options.made_reducing).then_some(MADE_REDUCING),
+            order.intent().and_then(|intent| intent.options.asked_quantity).map(|_| CUT),
             order.is_activated.then_some(ACTIVATED),
         ];
         status::flags(order, evidence)
@@ -275,9 +277,12 @@ fn updated_ms(order: &Order) -> Option<i64> {
 
 /// Converts an order that was just authorised, from the request and the outcome. The venue is that of the
 /// account as far as this node knows: a node that lags behind can still name the previous one.
-pub(super) fn granted(state: &State, grant: Grant, intent: Intent) -> v1::Order {
+pub(super) fn granted(state: &State, grant: Grant, mut intent: Intent) -> v1::Order {
     let Grant { order: id, made: Made { serial, term, .. }, sender, signing } = grant;
-    let Signing { client_order_id, wall_ms, window_ms } = signing;
+    let Signing { client_order_id, wall_ms, window_ms, cut_quantity } = signing;
+    if let Some(quantity) = cut_quantity {
+        intent.options.asked_quantity = Some(std::mem::replace(&mut intent.quantity, quantity));
+    }
 
     // This node may not have applied the order yet, and the sender must not wait for that. So the order is
     // built here as the log has recorded it. Any log time will do, as long as all parts use the same.
@@ -345,6 +350,8 @@ fn requested_by_bot(intent: &Intent) -> v1::NewOrder {
         expires_with_position,
         expires_at_ms,
         made_reducing,
+        asked_quantity: _,
+        former_id: _,
     } = options;
     v1::NewOrder {
         key: key.to_string(),

@@ -11,11 +11,9 @@ use domain::desk::protection::{LostStop, PositionStops};
 use domain::desk::status::{self, RiskProblem, Stranded};
 use domain::orders::PositionSide;
 use domain::orders::reason::Field;
-use domain::trading::account::AccountMode;
 use domain::trading::incident::IgnoredPrice;
-use domain::trading::limits::Limits;
 use domain::trading::{BlockCause, Configuration, Day, LimitKey, Market, Owner, PositionKey, Total};
-use domain::{AccountId, State, StrategyId, Symbol, level};
+use domain::{AccountId, State, StrategyId, level};
 use wire::v1;
 
 use crate::account::position::{name, options, side_option};
@@ -131,7 +129,7 @@ fn note(state: &State, problem: &RiskProblem) -> v1::TradingNote {
         RiskProblem::StopTooLarge { position, order } => stops::too_large(state, position, *order),
         RiskProblem::Unassigned { position, quantity } => (
             format!(
-                "trades by hand of {quantity} in {} on account {} lower what its strategies can reduce; assign them to the holdings, or add --strategy S if they have closed a bot's position, which would otherwise be sold twice",
+                "trades by hand of {quantity} in {} on account {} lower what its strategies can sell or protect; assign them to the holdings, or add --strategy S if they have closed a bot's position, which would otherwise be sold twice",
                 name(&position.symbol, position.position_side),
                 position.account
             ),
@@ -248,17 +246,14 @@ fn subject(problem: &RiskProblem) -> String {
     }
 }
 
-/// Returns the warnings about a new configuration: limits that would trap a trader, positions that it would
-/// strand, and losses that it would no longer count.
+/// Returns the warnings about a new configuration: positions that it would strand, and
+/// losses that it would no longer count.
 pub(crate) fn warnings(state: &State, new: &Configuration) -> Vec<String> {
     // The warnings are about rules that hold only from this feature level on.
     if state.level() < level::RISK_RULES {
         return Vec::new();
     }
 
-    let unset = trapping_limits(new).map(|key| {
-        format!("{}: limit_exits is not set, so these limits can refuse the order that closes a position; set it to false", path(&key))
-    });
     let stranded = describe_first(status::stranded_by(state.desk(), new).into_iter(), |stranded| {
         format!(
             "{}; restore the name, or take this step: {}",
@@ -269,35 +264,7 @@ pub(crate) fn warnings(state: &State, new: &Configuration) -> Vec<String> {
     let uncounted = removed_with_loss(state, new).into_iter().map(|strategy| {
         format!("strategy {strategy} has made a loss today and is removed: under a new name its limits of the day begin at zero")
     });
-    let unprotected = unprotected_strategies(new).filter(|_| state.level() >= level::PROTECTION).map(|strategy| {
-        format!("strategies.{strategy}: protect_positions is not set, so a kill switch, a mode or a breaker can cost its positions their stops; set it to true")
-    });
-    let losing_stops = strategies_losing_stops(new).map(|strategy| {
-        format!("strategies.{strategy}: cancel_after_lease_loss_ms also cancels the Spot stops of a bot that is gone; set keep_stops = true")
-    });
-    [first_of(unset), stranded, first_of(uncounted), first_of(unprotected), first_of(losing_stops)].concat()
-}
-
-/// Returns the strategies whose stops the cluster cancels after the loss of their lease. Futures stops stay
-/// in any case.
-fn strategies_losing_stops(configuration: &Configuration) -> impl Iterator<Item = &StrategyId> {
-    let is_spot_gateway = |id| {
-        let account = configuration.account(id);
-        account.is_some_and(|account| account.mode == AccountMode::Gateway && account.futures.is_none())
-    };
-    let canceling =
-        configuration.strategies().filter(|it| it.cancel_after_lease_loss_ms.is_some() && !it.keep_stops);
-    canceling
-        .filter(move |strategy| strategy.accounts.iter().any(is_spot_gateway))
-        .map(|strategy| &strategy.id)
-}
-
-/// Returns the strategies that trade on a gateway account without `protect_positions`.
-fn unprotected_strategies(configuration: &Configuration) -> impl Iterator<Item = &StrategyId> {
-    let is_gateway =
-        |id| configuration.account(id).is_some_and(|account| account.mode == AccountMode::Gateway);
-    let unprotected = configuration.strategies().filter(|strategy| !strategy.protect_positions);
-    unprotected.filter(move |strategy| strategy.accounts.iter().any(is_gateway)).map(|strategy| &strategy.id)
+    [stranded, first_of(uncounted)].concat()
 }
 
 /// Returns the strategies that a new configuration removes after a loss on this day.
@@ -310,35 +277,6 @@ fn removed_with_loss<'a>(state: &'a State, new: &Configuration) -> BTreeSet<&'a 
 
     let present = &state.trading().configuration;
     strategies.filter(|id| present.strategy(id).is_some() && new.strategy(id).is_none()).collect()
-}
-
-/// Returns the tables of limits that can refuse an exit, because they limit a size and leave `limit_exits`
-/// unset.
-fn trapping_limits(configuration: &Configuration) -> impl Iterator<Item = LimitKey> {
-    let accounts = configuration.accounts().flat_map(|account| {
-        trapping_limits_of(&Owner::Account(account.id.clone()), &account.limits, &account.symbol_limits)
-    });
-    let strategies = configuration.strategies().flat_map(|strategy| {
-        trapping_limits_of(&Owner::Strategy(strategy.id.clone()), &strategy.limits, &strategy.symbol_limits)
-    });
-    accounts.chain(strategies)
-}
-
-/// Returns the tables of one owner that can refuse an exit: that for all symbols, then those of single
-/// symbols.
-fn trapping_limits_of(owner: &Owner, of_all: &Limits, by_symbol: &BTreeMap<Symbol, Limits>) -> Vec<LimitKey> {
-    let can_trap = |limits: &Limits| limits.has_size() && limits.limit_exits.is_none();
-
-    let mut keys = Vec::new();
-    if can_trap(of_all) {
-        keys.push(LimitKey { owner: owner.clone(), symbol: None });
-    }
-    for (symbol, limits) in by_symbol {
-        if can_trap(limits) {
-            keys.push(LimitKey { owner: owner.clone(), symbol: Some(symbol.clone()) });
-        }
-    }
-    keys
 }
 
 /// Describes a position, or open orders, under a name that the desk no longer has or allows.

@@ -11,6 +11,7 @@ use domain::desk::protection;
 use domain::orders::OrderId;
 use domain::orders::order::Order;
 use domain::trading::breaker::Phase;
+use domain::trading::strategy::Strategy;
 use domain::trading::{Market, PositionKey};
 
 use super::{cancels, named};
@@ -74,8 +75,11 @@ fn open_positions(
 
 /// Returns advice for a strategy whose lease is free, behind the one condition that the log cannot check: a
 /// bot that has left the cluster shows only with its first order.
-pub(crate) fn unless_bot_has_left(advice: &str) -> String {
-    format!("if its bot has left the cluster, remove standbys_min from the desk file; otherwise {advice}")
+pub(crate) fn unless_bot_has_left(strategy: &Strategy, advice: &str) -> String {
+    // Without the setting, a bot is missed until a holder has released the lease.
+    let release = format!("run `tenure lease exec {} -- true`", strategy.lease);
+    let remove = if strategy.standbys_min > 0 { "remove standbys_min from the desk file, and " } else { "" };
+    format!("if its bot has left the cluster, {remove}{release}; otherwise {advice}")
 }
 
 fn is_of_strategy(position: &PositionKey, strategy: &str) -> bool {

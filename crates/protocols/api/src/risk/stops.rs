@@ -50,10 +50,13 @@ pub(super) fn lost(state: &State, position: &PositionKey, cause: LostStop) -> De
         LostStop::Owed => other_cause(
             "the cluster has kept its bot from placing one, and cannot place a stand-in stop now".into(),
         ),
-        LostStop::Missing => other_cause(format!(
-            "stop_required is set, and none was placed in {} s",
-            UNCOVERED_MS_MAX / 1_000
-        )),
+        LostStop::Missing => {
+            let strategy =
+                position.holder.strategy().and_then(|id| state.trading().configuration.strategy(id));
+            let is_required = strategy.is_some_and(|strategy| strategy.stop_required.is_some());
+            let why = if is_required { "stop_required is set" } else { "its bot uses stops" };
+            other_cause(format!("{why}, and none was placed in {} s", UNCOVERED_MS_MAX / 1_000))
+        }
     };
 
     // Only from this level on can an operator acknowledge a lost stop.
@@ -92,25 +95,24 @@ pub(super) fn failed(state: &State, position: &PositionKey, order: OrderId) -> D
     )
 }
 
-/// Describes a stop that would sell holdings. It is still the only stop of the coins that it locks, so the
-/// advice makes the position fit the stop. Its bot can then cancel it.
+/// Describes a stop that would sell holdings. On a gateway account the cluster replaces it as soon as it can.
 pub(super) fn too_large(state: &State, position: &PositionKey, order: OrderId) -> Description {
-    let strategy = position.holder.strategy().map_or("", |strategy| strategy.as_str());
     let held = state.trading().held(position);
-    let quantity = state.orders().get(order).and_then(|stop| stop.open_quantity()).unwrap_or_default();
-    let excess = Total::from(quantity).minus(held);
+    let next = if state.trading().configuration.is_direct(&position.account) {
+        format!(
+            "cancel stop {order} at the exchange, and correct the trade in the bot, so that it places one for {held}"
+        )
+    } else if state.level() < level::OWN_COINS {
+        "tenure upgrade finish; the cluster then replaces the stop by one that fits".into()
+    } else {
+        "wait: the cluster replaces the stop by one that fits, as soon as it can send orders there".into()
+    };
 
-    (
-        format!(
-            "stop {order} of {} would sell more than the position of {held}, and take the rest from the holdings",
-            named(position)
-        ),
-        format!(
-            "leave stop {order}: its coins have no other, and this problem ends with it; if a bot must move it through the cluster, \
-             give it those coins: tenure position adjust {} --strategy {strategy} --by {excess} --reason WHY",
-            options(position)
-        ),
-    )
+    let what = format!(
+        "stop {order} of {} would sell more than the position of {held}, and take the rest from the holdings",
+        named(position)
+    );
+    (what, next)
 }
 
 pub(super) fn failing_exits(state: &State, position: &PositionKey, cause: &str) -> Description {
@@ -205,7 +207,12 @@ fn closing_command(state: &State, position: &PositionKey) -> String {
     // Trades by hand may already have closed the position. A second sale would then come from the holdings.
     let desk = state.desk().risk();
     if !desk.unassigned_against(position, desk.closing_side(position), Unassigned::ByHand).is_zero() {
-        let by = state.trading().quantity(&position.held_by(Holder::ByHand));
+        let doubt = desk.unassigned_against(position, Side::Sell, Unassigned::ByHand);
+        let by = if doubt.is_zero() {
+            state.trading().quantity(&position.held_by(Holder::ByHand))
+        } else {
+            doubt.negated()
+        };
         return format!(
             "if trades by hand have closed it, run tenure position adjust {} --strategy {strategy} --from by-hand --by {by} --reason WHY",
             options(position)

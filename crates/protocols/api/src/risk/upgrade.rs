@@ -5,7 +5,9 @@ use domain::desk::books;
 use domain::desk::status::{self, RiskProblem};
 use domain::{State, level};
 
-use super::{first_of, note, path, trapping_limits, unprotected_strategies};
+use super::{first_of, note};
+
+mod safe_defaults;
 
 /// Returns the effects of all levels above the cluster's; nothing for an empty desk.
 pub(crate) fn upgrade_effects(state: &State, wall_ms: i64) -> Vec<String> {
@@ -18,7 +20,13 @@ pub(crate) fn upgrade_effects(state: &State, wall_ms: i64) -> Vec<String> {
         effects.extend(effects_of_level_6(state, wall_ms));
     }
     if state.level() < level::PROTECTION {
-        effects.extend(effects_of_level_7(state));
+        effects.extend(effects_of_level_7());
+    }
+    if state.level() < level::JOURNAL {
+        effects.extend(effects_of_level_8());
+    }
+    if state.level() < level::SAFE_DEFAULTS {
+        effects.extend(safe_defaults::effects(state));
     }
     effects
 }
@@ -44,10 +52,6 @@ fn effects_of_level_6(state: &State, wall_ms: i64) -> Vec<String> {
         let confirmed = order.venue.filled();
         format!("order {}: the reports of bots are dropped {when} (filled: {reported} by them, {confirmed} by the exchange)", order.id)
     })));
-    effects
-        .extend(first_of(trapping_limits(configuration).map(|key| {
-            format!("{} can refuse exits; afterwards set limit_exits = false there", path(&key))
-        })));
 
     let stranded = status::stranded_by(state.desk(), configuration).into_iter().map(RiskProblem::Stranded);
     let problems = stranded.chain(status::day_ahead(state.desk(), wall_ms));
@@ -57,7 +61,7 @@ fn effects_of_level_6(state: &State, wall_ms: i64) -> Vec<String> {
     effects
 }
 
-fn effects_of_level_7(state: &State) -> Vec<String> {
+fn effects_of_level_7() -> Vec<String> {
     let for_every_desk = [
         "a position that loses its stop is the problem stop_lost, and one whose exits keep failing the problem exit_refused",
         "under a mass cancel that keeps stops, a bot cannot cancel the stop of its position; restored stops are kept too",
@@ -70,8 +74,15 @@ fn effects_of_level_7(state: &State) -> Vec<String> {
         "a request on a switch, a mode or a breaker runs once, however late it is repeated: a script needs a new request_id each time",
         "valid orders that keep failing are the problem orders_failing, and a stop in the report",
     ];
-    let unprotected = unprotected_strategies(&state.trading().configuration).map(|strategy| {
-        format!("strategies.{strategy} can lose a stop to a kill switch; afterwards set protect_positions = true there")
-    });
-    for_every_desk.map(String::from).into_iter().chain(first_of(unprotected)).collect()
+    for_every_desk.map(String::from).into()
+}
+
+fn effects_of_level_8() -> Vec<String> {
+    let for_every_desk = [
+        "a journal of trades and fees begins with the present balances and positions; afterwards run tenure reconcile run",
+        "the cluster places a stand-in stop where it has kept a bot from protecting a position",
+        "a bot can cancel its stop while the circuit breaker is half open, and each direct account has a breaker of its own",
+        "a bot that keeps failing to sell more than its position is the problem exit_refused",
+    ];
+    for_every_desk.map(String::from).into()
 }

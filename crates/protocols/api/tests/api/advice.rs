@@ -63,7 +63,7 @@ impl Case {
         let mut strategy = desk.strategies.remove(0);
         strategy.protect_positions = self.protect_positions;
         strategy.standbys_min = 1;
-        strategy.limits.long_only = !self.is_futures;
+        strategy.limits.long_only = (!self.is_futures).then_some(true);
         if let Some(id) = strategy_name {
             strategy.id = name(id);
             desk.strategies.push(strategy);
@@ -338,7 +338,7 @@ async fn nobody_waits_for_a_stop_that_never_came() {
     let case = Case { is_futures: false, protect_positions: true, adjusted_by: None, next_name: Some("mm") };
     let fixture = Fixture::new().await;
     let mut desk = case.desk(Some("mm"));
-    desk.strategies[0].stop_required = true;
+    desk.strategies[0].stop_required = Some(true);
     fixture.configure(desk).await;
     adjust(&fixture, "1").await;
 

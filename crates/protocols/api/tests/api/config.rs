@@ -167,7 +167,7 @@ async fn gateway_account_ignores_unsafe_settings() {
     let before = fixture.shown().await;
     let mut careless = before.clone();
     for account in careless.accounts.iter_mut().filter(|account| account.mode() == v1::AccountMode::Gateway) {
-        account.trust_bot_reports = true;
+        account.trust_bot_reports = Some(true);
         account.reconciliation = Some(false);
     }
     let mut warnings = fixture.apply(careless, false).await.unwrap().warnings;

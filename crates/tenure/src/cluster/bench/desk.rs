@@ -99,7 +99,7 @@ fn find(desk: &v1::Configuration, named: Named) -> Result<OrderTemplate, Failure
         return Err(unknown("strategy", &strategy));
     };
 
-    if desk_account.mode() != v1::AccountMode::Direct || !desk_account.trust_bot_reports {
+    if desk_account.mode() != v1::AccountMode::Direct || !desk_account.trust_bot_reports() {
         let message = format!(
             "{account} is not a direct account with trust_bot_reports: the orders of the benchmark would stay open"
         );
@@ -142,7 +142,7 @@ fn configuration() -> v1::Configuration {
         id: name.clone(),
         venue: name.clone(),
         mode: v1::AccountMode::Direct.into(),
-        trust_bot_reports: true,
+        trust_bot_reports: Some(true),
         ..v1::Account::default()
     };
     let strategy = v1::Strategy {
@@ -172,7 +172,7 @@ mod tests {
     fn account_without_trusted_reports_is_refused() {
         assert_eq!(find(&configuration(), own()).unwrap().lease, "bench-orders");
         let changes: [fn(&mut v1::Account); 2] = [
-            |account| account.trust_bot_reports = false,
+            |account| account.trust_bot_reports = Some(false),
             |account| account.mode = v1::AccountMode::Gateway.into(),
         ];
         for change in changes {

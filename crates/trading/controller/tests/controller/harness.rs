@@ -555,7 +555,7 @@ pub(crate) fn draft(symbols: usize) -> Draft {
         symbol_limits: BTreeMap::new(),
         keep_stops: false,
         protect_positions: false,
-        stop_required: false,
+        stop_required: None,
         standbys_min: 0,
     };
 

@@ -34,7 +34,7 @@ const COLLAR: Limits = Limits {
     duplicate_window_ms: None,
     daily_loss_max: None,
     limit_exits: None,
-    long_only: false,
+    long_only: None,
 };
 
 /// Returns the price in the log.

@@ -123,13 +123,13 @@ async fn configure(port: u16) -> Result<()> {
         duplicate_window_ms: Some(60_000),
         daily_loss_max: None,
         limit_exits: None,
-        long_only: false,
+        long_only: None,
     };
 
     let direct = desk.accounts[0].clone();
     desk.accounts.push(v1::Account { id: TIGHT.into(), limits: Some(limits), ..direct.clone() });
     desk.accounts.push(v1::Account { id: "halted".into(), venue: "halted".into(), ..direct.clone() });
-    let (mode, trust_bot_reports, reconciliation) = (v1::AccountMode::Gateway.into(), false, None);
+    let (mode, trust_bot_reports, reconciliation) = (v1::AccountMode::Gateway.into(), None, None);
     desk.accounts.push(v1::Account {
         id: "gateway".into(),
         mode,

@@ -12,6 +12,7 @@ use planted::Bug;
 
 use crate::desk::journal::{self, Cause, Recount};
 use crate::desk::{DeskMut, kill_switch, order_store};
+use crate::orders::Side;
 use crate::trading::command::{Adjustment, TradingAnswer};
 use crate::trading::day_loss::{count_in_its_day, limits_of_strategy};
 use crate::trading::journal::command::{Assignment, Selection};
@@ -55,6 +56,9 @@ pub(super) fn assign(
     } else {
         move_open_quantity(desk, &source, (from, to), instrument, at_ms);
         move_closed_trades(desk, (&source, &target), instrument, at_ms);
+        if from == Unassigned::ByHand {
+            desk.trading.forget_sales_by_hand(&source);
+        }
     }
 
     kill_switch::note_adopted_stops(desk, &target);
@@ -117,6 +121,11 @@ fn move_trades(
     let entries = Vec::from_iter(reversals.chain(assigned));
     for entry in &entries {
         count_in_its_day(trading, entry.venue_ms, |trading| trading.count_execution(&entry.change, level));
+    }
+
+    if source.holder == Holder::ByHand {
+        let sales = selection.trades.iter().filter(|trade| trade.change.execution.side == Side::Sell);
+        trading.resolve_doubt(target, sales.map(|sale| sale.change.bought().negated()).sum());
     }
 
     // A gain must not make room under the strategy's limits.

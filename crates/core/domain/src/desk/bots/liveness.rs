@@ -1,9 +1,11 @@
 //! Times how long each strategy has had no working bot, and finds the strategies that need one.
 //!
 //! With `cancel_after_lease_loss_ms`, the cluster cancels a strategy's orders once its timer has run for that
-//! long. With `standbys_min`, a missing bot and a crash loop are problems.
+//! long. A missing bot and a crash loop are problems.
 
 use crate::desk::{DeskMut, DeskView};
+use crate::elections::Elections;
+use crate::elections::history::End;
 use crate::limits::BOT_MISSING_MS;
 use crate::orders::reason::Mode;
 use crate::trading::bots::Grants;
@@ -77,19 +79,42 @@ pub fn needs_bot(desk: DeskView<'_>, strategy: &Strategy) -> bool {
         && own_keys.any(|key| is_open_position(desk, key) || desk.exposures.own(key).orders > 0)
 }
 
-/// Returns whether a strategy with `standbys_min` needs a bot, and its lease has been free for
-/// [`BOT_MISSING_MS`].
-pub fn is_bot_missing(desk: DeskView<'_>, strategy: &Strategy) -> bool {
-    let Some(grants) = desk.trading.bots.grants.get(&strategy.id) else { return false };
+/// Returns whether a strategy needs a bot, and has had none for [`BOT_MISSING_MS`]. Without `standbys_min` a bot
+/// that has released its lease is not missed.
+pub fn is_bot_missing(desk: DeskView<'_>, elections: &Elections, strategy: &Strategy) -> bool {
+    let Some(grants) = grants_of(desk, elections, strategy) else { return false };
     let is_overdue = grants.present.is_none() && grants.ended_at.plus_ms(BOT_MISSING_MS) <= desk.clock.now;
-    is_overdue && needs_bot(desk, strategy)
+
+    let last = elections.histories.get(&strategy.lease).and_then(|history| history.of_bots().next_back());
+    let is_expected = strategy.standbys_min > 0 || last.is_some_and(|grant| grant.end != Some(End::Released));
+    is_overdue && is_expected && needs_bot(desk, strategy)
 }
 
-/// Returns whether the bots of a strategy with `standbys_min` keep failing, although no operator has
-/// stopped it.
-pub fn is_in_crash_loop(desk: DeskView<'_>, strategy: &Strategy) -> bool {
-    let grants = desk.trading.bots.grants.get(&strategy.id);
-    grants.is_some_and(|grants| grants.is_looping(desk.clock.now)) && !is_halted_by_operator(desk, strategy)
+/// Returns whether the bots of a strategy keep failing, although no operator has stopped it. Without
+/// `standbys_min` that matters only while the strategy needs a bot.
+pub fn is_in_crash_loop(desk: DeskView<'_>, elections: &Elections, strategy: &Strategy) -> bool {
+    grants_of(desk, elections, strategy).is_some_and(|grants| grants.is_looping(desk.clock.now))
+        && !is_halted_by_operator(desk, strategy)
+        && (strategy.standbys_min > 0 || needs_bot(desk, strategy))
+}
+
+/// Returns the record of a strategy's grants. The state has one only with `standbys_min`, so any other is made
+/// from the history of the lease.
+fn grants_of(desk: DeskView<'_>, elections: &Elections, strategy: &Strategy) -> Option<Grants> {
+    if let Some(recorded) = desk.trading.bots.grants.get(&strategy.id) {
+        return Some(recorded.clone());
+    }
+
+    let history = elections.histories.get(&strategy.lease)?;
+    let mut grants = Grants::begin(history.since.at);
+    for grant in history.of_bots() {
+        grants.follow(Some(grant.token), GrantEnd::Ordinary, grant.from.at);
+        if let Some((to, end)) = grant.to.zip(grant.end) {
+            let has_failed = matches!(end, End::Failed | End::Expired | End::Replaced);
+            grants.follow(None, if has_failed { GrantEnd::Failure } else { GrantEnd::Ordinary }, to.at);
+        }
+    }
+    Some(grants)
 }
 
 fn is_open_position(desk: DeskView<'_>, key: &PositionKey) -> bool {

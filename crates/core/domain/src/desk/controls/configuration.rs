@@ -62,6 +62,22 @@ pub(crate) fn configure(
     Ok(TradingAnswer::Configured { changes: changes.len() as u64, revision })
 }
 
+/// Writes the safe values into the stored desk, as a change by the operator who has raised the feature level.
+pub(crate) fn write_safe_defaults(desk: &mut DeskMut<'_>, raise: &Audit) {
+    let stored = desk.trading.configuration.draft();
+    let safe = stored.clone().upgraded();
+    let Some(tag) = desk.tag.filter(|_| safe != stored) else { return };
+
+    // Each audit record has a serial of its own.
+    desk.clock.next_serial();
+    let audit = Audit { action: "config apply".into(), reason: "safe defaults".into(), ..raise.clone() };
+    let answer = configure(desk, safe, None, tag, audit);
+    assert!(
+        matches!(answer, Ok(TradingAnswer::Configured { .. })),
+        "safe values keep a desk valid: {answer:?}"
+    );
+}
+
 /// Carries the day, the positions and the leases over to a new configuration, so that it resets and
 /// strands nothing.
 fn carry_over(desk: &mut DeskMut<'_>, before: &Configuration, wall_ms: i64) {

@@ -14,7 +14,7 @@ mod suspensions;
 mod switches;
 
 pub(crate) use blocks::{record_reconciled, set_block};
-pub(crate) use configuration::configure;
+pub(crate) use configuration::{configure, write_safe_defaults};
 pub(crate) use direct_breakers::{end_due_phases, observation_in, observe_reads, observe_report};
 pub(crate) use recovery::begin_recovery;
 pub(crate) use suspensions::{resume, suspend};

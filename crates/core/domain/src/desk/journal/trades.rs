@@ -30,12 +30,18 @@ pub(crate) fn count_fills(
     changes: Vec<ExecutionChange>,
 ) -> Option<PositionKey> {
     let level = desk.clock.level;
+    let now_ms = desk.clock.wall_ms().unwrap_or_default();
+    let time_of = |change: &ExecutionChange| {
+        let version = before.filter(|_| change.is_undone).unwrap_or(after);
+        time_of_fill(version, change.fill.as_ref()).unwrap_or(now_ms)
+    };
+
     if changes.is_empty() || !desk.trading.journal.books.contains_key(after.account()) {
         changes.iter().for_each(|change| desk.trading.count_execution(change, level));
+        desk.trading.follow_sales_by_hand(changes.iter().map(|change| (change, time_of(change))), level);
         return None;
     }
 
-    let now_ms = desk.clock.wall_ms().unwrap_or_default();
     let is_restored = after.restored_id().is_some();
     let returned = is_restored.then(|| desk.trading.configuration.returned(&after.position_key())).flatten();
     let receiver = returned.or_else(|| moved_position(desk.view(), after));
@@ -46,8 +52,7 @@ pub(crate) fn count_fills(
 
     let mut trades = Vec::new();
     for mut change in changes.into_iter().flat_map(sabotaged) {
-        let version = before.filter(|_| change.is_undone).unwrap_or(after);
-        let venue_ms = time_of_fill(version, change.fill.as_ref()).unwrap_or(now_ms);
+        let venue_ms = time_of(&change);
         if venue_ms < opened_ms {
             continue;
         }
@@ -141,6 +146,9 @@ pub(crate) fn book_trades(desk: &mut DeskMut<'_>, trades: impl IntoIterator<Item
 
     let mut trades = Vec::from_iter(trades);
     trades.sort_by_key(must_wait);
+
+    let level = desk.clock.level;
+    desk.trading.follow_sales_by_hand(trades.iter().map(|trade| (&trade.change, trade.venue_ms)), level);
     trades.into_iter().for_each(|trade| book_trade(desk, trade));
 }
 

@@ -105,7 +105,7 @@ pub(crate) fn follow_recovery(desk: &mut DeskMut<'_>, account: &AccountId) {
 /// Lets the target of a restored list stay for as long as its stop is kept, because the venue cancels
 /// both for either. The reports that link the legs arrive in any order.
 pub(super) fn keep_restored_lists_whole(desk: &mut DeskMut<'_>, account: &AccountId, symbol: &Symbol) {
-    if desk.trading.switches.mass_cancels.is_empty() || !desk.view().is_under_protection(account) {
+    if desk.trading.switches.mass_cancels.is_empty() || !desk.view().acts_for(account) {
         return;
     }
 

@@ -83,7 +83,9 @@ pub(crate) fn note_adopted_stops(desk: &mut DeskMut<'_>, key: &PositionKey) {
     let adopted = resting.filter(|stop| is_adopted_from_lost_log(view, stop) && stop.list().is_none());
 
     let with_position = |stop: &Row| Some((stop.id, protection::position_behind(view, stop)?));
-    let protected = adopted.filter_map(with_position).filter(|(_, position)| view.protects(position));
+    let protected = adopted
+        .filter_map(with_position)
+        .filter(|(_, position)| view.protects(position) && view.acts_for(&position.account));
 
     for (id, position) in Vec::from_iter(protected) {
         let record = LiftedStop { position, cancel: None, attempts: 0 };

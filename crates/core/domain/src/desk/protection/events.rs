@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{allowance, failed_exits, fills, incidents, owed_stops, watches};
+use super::{allowance, failed_exits, fills, incidents, owed_stops, stop_habits, watches};
 use crate::desk::DeskMut;
 use crate::orders::{Intent, Order, OrderId, Reason};
 use crate::trading::incident::IgnoredPrice;
@@ -77,12 +77,18 @@ pub(crate) enum Event<'a> {
     Recovering,
     /// These leases have another holder, or none.
     BotsEnded(&'a BTreeSet<Key>),
-    /// They have expired, or their holders have released them after a failure.
-    BotsFailed(&'a BTreeSet<Key>),
+    /// They have expired, or their holders have released them after a failure. The holders can have been dead
+    /// for `silent_ms` by then.
+    BotsFailed {
+        leases: &'a BTreeSet<Key>,
+        silent_ms: u64,
+    },
     /// The desk has changed, and this was its configuration before.
     Reconfigured(&'a Configuration),
     /// The feature level has reached [`level::PROTECTION`](crate::level::PROTECTION).
     Enabled,
+    /// It has reached [`level::SAFE_DEFAULTS`](crate::level::SAFE_DEFAULTS).
+    MadeDefault,
 }
 
 /// Follows an event.
@@ -125,6 +131,7 @@ pub(crate) fn on(desk: &mut DeskMut<'_>, event: Event<'_>) {
 
         Event::OrderChanged { before, order } => {
             fills::count_entered(desk, before, order);
+            stop_habits::note_stop(desk, order);
             let Some(before) = before else { return };
             fills::follow_sale(desk, before, order);
             owed_stops::note_fills(desk, before, order);
@@ -140,6 +147,8 @@ pub(crate) fn on(desk: &mut DeskMut<'_>, event: Event<'_>) {
         }
         Event::TriggerFailed(order) => incidents::note_failed_stop(desk, order),
         Event::PositionChanged(position) => {
+            desk.trading.limit_doubt(position);
+            stop_habits::follow_position(desk, position);
             incidents::note_position(desk, position);
             watches::follow_watches(desk, position);
             owed_stops::review(desk, position);
@@ -159,7 +168,7 @@ pub(crate) fn on(desk: &mut DeskMut<'_>, event: Event<'_>) {
         Event::MassCancelBegun => owed_stops::review_all(desk),
         Event::Recovering => owed_stops::forget_all(desk),
         Event::BotsEnded(leases) => watches::note_ended_bots(desk, leases),
-        Event::BotsFailed(leases) => owed_stops::note_failed_bots(desk, leases),
+        Event::BotsFailed { leases, silent_ms } => owed_stops::note_failed_bots(desk, leases, silent_ms),
         Event::Reconfigured(before) => {
             let moved = owed_stops::moved_before_their_stop(desk.view());
             watches::follow_all_watches(desk);
@@ -168,5 +177,9 @@ pub(crate) fn on(desk: &mut DeskMut<'_>, event: Event<'_>) {
             owed_stops::review_all(desk);
         }
         Event::Enabled => fills::write_off_earlier_fees(desk),
+        Event::MadeDefault => {
+            desk.trading.count_earlier_sales_by_hand();
+            stop_habits::note_resting_stops(desk);
+        }
     }
 }

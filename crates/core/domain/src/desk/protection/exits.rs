@@ -6,6 +6,7 @@ use super::{Counted, PositionStops, allowance, position_stops};
 use crate::desk::DeskView;
 use crate::level;
 use crate::limits::ADMITTED_STOP_DISTANCE_BPS_MIN;
+use crate::orders::table::Row;
 use crate::orders::{Intent, Order, OrderId, PositionSide, Side, Status, TermAndTime, TimeInForce};
 use crate::trading::check::Checked;
 use crate::trading::exit::closed_by;
@@ -66,7 +67,17 @@ pub(crate) fn waivers(
         // After a restore the bot may have canceled a restored stop, whose position is not its own yet.
         successor: lacks_successor(desk, &key, intent.side)
             || lacks_successor(desk, &key.held_by(Holder::Restored), intent.side),
+        no_stop: reverses_without_stop(desk, intent),
     }
+}
+
+/// Returns whether an order could reverse a futures position, and no stop on its side is open. A stop that is
+/// being canceled can still be filled, so it counts.
+pub(crate) fn reverses_without_stop(desk: DeskView<'_>, intent: &Intent) -> bool {
+    let is_stop = |order: &&Row| order.may_be_stop_loss() && order.side() == Some(intent.side);
+    desk.clock.level >= level::REVERSALS_WITHOUT_STOPS
+        && desk.risk().limits_reversals(intent)
+        && !desk.orders.open_in(&intent.account, &intent.symbol).iter().any(is_stop)
 }
 
 /// Returns whether a position's stop on this side has ended or is being canceled, and other stops do not
@@ -142,7 +153,7 @@ fn has_exit_in_flight(desk: DeskView<'_>, intent: &Intent, present: TermAndTime)
 pub(crate) fn can_be_made_reducing(desk: DeskView<'_>, intent: &Intent) -> bool {
     let is_one_way = desk.trading.configuration.market_of(&intent.account) == Market::Linear
         && intent.options.position_side == PositionSide::Both;
-    if !is_one_way || intent.is_reducing(Market::Linear) || !desk.is_under_protection(&intent.account) {
+    if !is_one_way || intent.is_reducing(Market::Linear) || !desk.acts_for(&intent.account) {
         return false;
     }
 

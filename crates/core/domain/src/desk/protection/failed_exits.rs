@@ -83,7 +83,7 @@ fn is_reversal(desk: DeskView<'_>, intent: &Intent) -> bool {
     let risk = desk.risk();
 
     // What `long_only` refuses is a problem of its own, with better advice.
-    let can_go_short = || risk.limits(intent).all(|(_, limits)| !limits.long_only);
+    let can_go_short = || !desk.trading.configuration.is_long_only(&PositionKey::of(intent));
     let is_watched = desk.clock.level >= level::REVERSALS_ARE_WATCHED && can_go_short();
 
     intent.order_type == OrderType::Market && (is_watched || risk.limits_reversals(intent))

@@ -27,6 +27,9 @@ pub(super) fn follow_sale(desk: &mut DeskMut<'_>, before: &Order, order: &Order)
         order.filled_quantity().is_positive() && desk.view().is_dust(&key, desk.trading.open_trade(&key));
     if has_closed_trade && desk.clock.level >= level::REMAINDERS {
         desk.trading.close_trade(&key);
+        if desk.risk().sells_only_own_coins(&key) {
+            desk.trading.close_fees(&key);
+        }
     }
 }
 

@@ -26,7 +26,7 @@ pub enum LostStop {
     Passed(OrderId),
     /// The cluster has kept the bot from protecting a part of the position, and has no stand-in for it yet.
     Owed,
-    /// The strategy has `stop_required`, and has placed none in time.
+    /// The strategy has `stop_required` or uses stops, and has placed none in time.
     Missing,
     /// The position has no stop after a restore, and the lost part of the log may have had one.
     Unknown,

@@ -10,6 +10,7 @@
 //! | May a bot cancel this stop? | [`stop_cancels`] |
 //! | Which controls does this exit pass? | [`exits`], [`allowance`] |
 //! | Has a position lost its stop? | [`lost_stops`](mod@lost_stops), from [`watches`] and [`incidents`] |
+//! | Must a position have a stop? | [`stop_habits`] |
 //! | Does the cluster owe a position a stop? | [`owed_stops`] |
 //! | Does a trailing stop trail yet? | [`activation`] |
 
@@ -24,6 +25,7 @@ mod lost_stops;
 mod owed_stops;
 mod position_stops;
 mod stop_cancels;
+mod stop_habits;
 mod watches;
 
 pub use exits::passes_failed_breaker;
@@ -35,7 +37,7 @@ pub use stop_cancels::is_unguarded;
 
 pub(crate) use activation::reaches_activation;
 pub(crate) use events::{Event, on};
-pub(crate) use exits::{can_be_made_reducing, check_with_waivers, waivers};
+pub(crate) use exits::{can_be_made_reducing, check_with_waivers, reverses_without_stop, waivers};
 pub(crate) use incidents::limit_against_exit;
 pub(crate) use lost_stops::{lost_stop, lost_stops};
 pub(crate) use owed_stops::{awaits_bot, owed_quantity, owed_stop, owing_positions};

@@ -134,13 +134,15 @@ pub(super) fn note_obstacles(desk: &mut DeskMut<'_>) {
 
 /// Follows leases that have expired, or whose holders have failed. The standby has had to wait for the lease,
 /// and must still start, so the cluster places the stops that were due.
-pub(super) fn note_failed_bots(desk: &mut DeskMut<'_>, leases: &BTreeSet<Key>) {
+pub(super) fn note_failed_bots(desk: &mut DeskMut<'_>, leases: &BTreeSet<Key>, silent_ms: u64) {
     let wants_stops_without_bot = |strategy: &Strategy| {
         leases.contains(&strategy.lease.key())
             && (strategy.keep_stops || strategy.cancel_after_lease_loss_ms.is_none())
     };
 
-    for key in positions_expecting_stop(desk.view()) {
+    // A bot that was dead has not let the time for its stop pass.
+    let silent_ms = if desk.clock.level >= level::STOPS_DUE_UNTIL_RENEWAL { silent_ms } else { 0 };
+    for key in positions_expecting_stop_within(desk.view(), UNCOVERED_MS_MAX + silent_ms) {
         if desk.view().strategy_of(&key).is_some_and(wants_stops_without_bot) {
             owe(desk, &key, None);
         }
@@ -163,7 +165,11 @@ pub(super) fn note_moved_positions(desk: &mut DeskMut<'_>, positions: &[Position
 
 /// Returns the positions whose next stop is due. A bot that has let [`UNCOVERED_MS_MAX`] pass wanted none.
 fn positions_expecting_stop(desk: DeskView<'_>) -> Vec<PositionKey> {
-    let is_recent = |due_at: LogTime| desk.clock.now < due_at.plus_ms(UNCOVERED_MS_MAX);
+    positions_expecting_stop_within(desk, UNCOVERED_MS_MAX)
+}
+
+fn positions_expecting_stop_within(desk: DeskView<'_>, time_ms: u64) -> Vec<PositionKey> {
+    let is_recent = |due_at: LogTime| desk.clock.now < due_at.plus_ms(time_ms);
     let watches = desk.trading.protection.watches.iter();
     let expecting = watches.filter(|(_, watch)| watch.next_stop_due_at.is_some_and(is_recent));
     expecting.map(|(key, _)| key.clone()).collect()

@@ -13,7 +13,7 @@ use crate::desk::DeskView;
 use crate::orders::reason::Scope;
 use crate::orders::{Order, Reason, Side};
 use crate::trading::limits::MessageRate;
-use crate::trading::{CheckContext, Holder, LimitKey, Market, Phase, PositionKey, Total};
+use crate::trading::{CheckContext, Holder, LimitKey, Market, Overlap, Phase, PositionKey, Total};
 
 /// Returns the reasons why a bot must keep a stop for now. `lease` is that of the bot.
 pub(crate) fn reasons_to_keep_stop(
@@ -47,7 +47,7 @@ pub fn is_unguarded(desk: DeskView<'_>, stop: &Order) -> bool {
     position_stops::position_behind(desk, stop).is_some_and(|key| !is_guarded(desk, &key, stop))
 }
 
-/// Returns whether the rule holds for a stop: with `protect_positions`, and under a kill switch that keeps
+/// Returns whether the rule holds for a stop: in a protected position, and under a kill switch that keeps
 /// stops.
 fn is_guarded(desk: DeskView<'_>, key: &PositionKey, stop: &Order) -> bool {
     let trader = stop.intent().map(|intent| &intent.trader);
@@ -111,7 +111,7 @@ fn reasons_as_entry(
     let Some(intent) = desk.intent_of(stop) else { return Vec::new() };
 
     // Without trades by hand, only the successor of a stop that exceeds its position can be refused.
-    if risk.all_unassigned_against(key, intent.side).is_zero() {
+    if risk.all_unassigned_against(key, intent.side).is_zero() || risk.sells_only_own_coins(key) {
         let long_only = reasons_against_size(desk, stop);
         if !long_only.is_empty() || sellable_below_stop(desk, stop).is_none() {
             return long_only;
@@ -139,9 +139,8 @@ pub(crate) fn reasons_against_size(desk: DeskView<'_>, stop: &Order) -> Vec<Reas
         return Vec::new();
     };
 
-    let risk = desk.risk();
-    let long_only = risk.limits(&intent).filter(|(_, limits)| limits.long_only);
-    long_only.map(|(key, _)| Reason::LongOnly { scope: key.scope(), sellable: sellable.decimal() }).collect()
+    let tables = desk.trading.configuration.long_only_tables(&PositionKey::of(&intent));
+    tables.iter().map(|key| Reason::LongOnly { scope: key.scope(), sellable: sellable.decimal() }).collect()
 }
 
 /// Returns the quantity that the exits of a protected Spot position can have, if that is less than its
@@ -152,8 +151,14 @@ fn sellable_below_stop(desk: DeskView<'_>, stop: &Order) -> Option<Total> {
         return None;
     }
 
-    let sellable = desk.risk().closable(key, Side::Sell);
-    (sellable < stop.open_quantity().unwrap_or_default().into()).then_some(sellable)
+    let risk = desk.risk();
+    let quantity = Total::from(stop.open_quantity().unwrap_or_default());
+    let (sellable, cut_max) = if risk.sells_only_own_coins(key) {
+        (risk.room_for_sale(key, Overlap::None).plus(quantity).max(Total::ZERO), desk.cut_max(key))
+    } else {
+        (risk.closable(key, Side::Sell), Total::ZERO)
+    };
+    (sellable.plus(cut_max) < quantity).then_some(sellable)
 }
 
 /// Returns all message rates of a position while its strategy's allowance for exits has no room. The

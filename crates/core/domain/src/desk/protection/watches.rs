@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use super::stop_habits::{self, requires_stop};
 use super::{Counted, Cover, PositionStops, incidents, lost_stops, position_stops};
 use crate::desk::{DeskMut, DeskView};
 use crate::orders::{Intent, Order, OrderId, Status, StopKind};
@@ -292,7 +293,8 @@ fn update_watch(desk: &mut DeskMut<'_>, key: &PositionKey) {
         incidents::drop_stop_incidents(desk, key);
     }
 
-    let lacks_required_stop = !is_covered && requires_stop(desk.view(), key);
+    let lacks_required_stop = !is_covered
+        && stop_habits::lacks_required_stop(desk.view(), key, &PositionStops::of(desk.view(), key));
     let now = desk.clock.now;
     change_watch(desk, key, |watch| {
         watch.ended_stop = watch.ended_stop.and(kept);
@@ -302,10 +304,6 @@ fn update_watch(desk: &mut DeskMut<'_>, key: &PositionKey) {
             watch.unacknowledged_stops.clear();
         }
     });
-}
-
-fn requires_stop(desk: DeskView<'_>, key: &PositionKey) -> bool {
-    desk.strategy_of(key).is_some_and(|strategy| strategy.stop_required)
 }
 
 /// Changes the watch of a position. One that is empty afterwards is dropped, and so is that of a closed

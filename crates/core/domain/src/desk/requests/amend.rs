@@ -2,7 +2,7 @@
 //! present size does not count.
 
 use super::authorization;
-use crate::desk::{DeskMut, DeskView, order_store};
+use crate::desk::{DeskMut, DeskView, order_store, protection};
 use crate::orders::amendment::{Amendment, Size};
 use crate::orders::command::{Amend, OrderAnswer};
 use crate::orders::order::Sender;
@@ -84,8 +84,13 @@ fn check_amendment(
     let counted = order.quantity(&order.evidence()).unwrap_or(before.quantity);
     let notional = order.valuation.as_ref().map_or(Total::ZERO, |valuation| valuation.notional(counted));
 
-    // An amendment has no waivers but that of the collar: the order rests, so the position has its exit.
-    let waivers = Waivers { protected: desk.protects(&order.position_key()), ..Waivers::default() };
+    // An amendment has only the waivers that concern limits: the order rests, so the position has its exit.
+    let protected = desk.protects(&order.position_key());
+    let waivers = Waivers {
+        protected,
+        no_stop: protection::reverses_without_stop(desk, amended),
+        ..Waivers::default()
+    };
     let request = CheckContext { waivers, ..request };
     // `with_agreement` adds a reason while the states of the nodes differ without a majority.
     let checked = desk.with_agreement(desk.risk().amend(amended, (counted.into(), notional), &request));

@@ -3,7 +3,7 @@
 use crate::desk::protection::{self, Event};
 use crate::desk::{DeskMut, order_store};
 use crate::orders::command::OrderAnswer;
-use crate::orders::order::Sender;
+use crate::orders::order::{Chain, Sender};
 use crate::orders::{Authorization, Intent, Order};
 use crate::trading::Trading;
 use crate::trading::venue::Valuation;
@@ -52,11 +52,22 @@ pub(super) fn authorize(
 
 /// Records and authorises an order that the cluster has made itself.
 pub(super) fn authorize_closing(desk: &mut DeskMut<'_>, intent: Intent, wall_ms: i64) -> OrderAnswer {
+    authorize_closing_in(desk, intent, None, wall_ms)
+}
+
+/// Does the same for an order that can be a conditional replacement.
+pub(super) fn authorize_closing_in(
+    desk: &mut DeskMut<'_>,
+    intent: Intent,
+    chain: Option<Chain>,
+    wall_ms: i64,
+) -> OrderAnswer {
     let instrument = desk.trading.configuration.instrument_of(&intent.account, &intent.symbol);
     let market = desk.trading.account_price(&intent.account, &intent.symbol, wall_ms);
     let valuation = instrument.zip(market).map(|(instrument, market)| instrument.valuation(market.price));
 
-    let order = Order { is_closing: true, ..desk.view().new_order(intent, wall_ms) };
+    let order =
+        Order { is_closing: true, chain: chain.map(Box::new), ..desk.view().new_order(intent, wall_ms) };
     authorize(desk, order, Sender::Cluster, wall_ms, valuation)
 }
 

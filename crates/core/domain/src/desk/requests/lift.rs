@@ -20,7 +20,7 @@ use crate::orders::table::Row;
 use crate::orders::{Intent, Order, OrderId, Reason, Side, StopKind};
 use crate::trading::flatten::LiftedStop;
 use crate::trading::protection::StopEnd;
-use crate::trading::{Holder, Market, PositionKey, Subject, Total};
+use crate::trading::{Holder, Market, Overlap, PositionKey, Subject, Total};
 use crate::{Answer, Refusal, level};
 
 // For the sale of a flatten.
@@ -159,7 +159,7 @@ fn reinstated_intent(desk: DeskView<'_>, stop: &Order, key: &PositionKey, wall_m
             time_in_force: original.time_in_force,
             price: original.price,
             stop_price: original.stop_price,
-            options: Options { list_name: None, ..original.options.clone() },
+            options: original.options.for_copy(),
             ..sale
         },
         None => {
@@ -220,28 +220,45 @@ pub(super) fn stops_in_the_way(desk: DeskView<'_>, intent: &Intent, replaced: Op
         return Vec::new();
     }
 
-    // The bot would never cancel these stops, because it does not know them.
-    let mut stops: Vec<Row> = kill_switch::lifted_stops_of(desk, &PositionKey::of(intent))
-        .into_iter()
-        .map(|(stop, _)| stop.clone())
-        .collect();
-    stops.retain(|stop| {
-        let is_open = stop.end_at_venue().is_none();
-        kill_switch::may_be_of_cluster(desk, stop) && is_open && desk.is_gateway_order(stop)
-    });
-    stops.extend(restored_stops_of(desk, &PositionKey::of(intent)));
-    stops.extend(unclaimed_stops_of(desk, &PositionKey::of(intent)));
-    stops.retain(|stop| replaced.is_none_or(|old| old.id != stop.id));
+    let key = PositionKey::of(intent);
+    let stops = stops_unknown_to_bot(desk, &key, replaced);
     if stops.is_empty() {
         return stops;
     }
 
-    let locked: Total = stops.iter().filter_map(|stop| stop.open_quantity()).map(Total::from).sum();
     let taken_over = replaced.filter(|old| old.side() == Some(Side::Sell)).and_then(Order::open_quantity);
     let needed = Total::from(intent.quantity).minus(taken_over.map_or(Total::ZERO, Total::from));
 
-    let is_exit = |freed| desk.risk().classify(intent, needed.minus(freed)).is_exit();
-    if is_exit(locked) && !is_exit(Total::ZERO) { stops } else { Vec::new() }
+    let risk = desk.risk();
+    let room = risk.sells_only_own_coins(&key).then(|| risk.room_for_sale(&key, Overlap::None));
+    let fits = |freed| {
+        let added = needed.minus(freed);
+        risk.classify(intent, added).is_exit() && room.is_none_or(|room| added <= room)
+    };
+    if fits(locked_by(&stops)) && !fits(Total::ZERO) { stops } else { Vec::new() }
+}
+
+/// Returns the stops of a position that its bot would never cancel, because it does not know them.
+pub(super) fn stops_unknown_to_bot(
+    desk: DeskView<'_>,
+    key: &PositionKey,
+    replaced: Option<&Order>,
+) -> Vec<Row> {
+    let mut stops: Vec<Row> =
+        kill_switch::lifted_stops_of(desk, key).into_iter().map(|(stop, _)| stop.clone()).collect();
+    stops.retain(|stop| {
+        let is_open = stop.end_at_venue().is_none();
+        kill_switch::may_be_of_cluster(desk, stop) && is_open && desk.is_gateway_order(stop)
+    });
+    stops.extend(restored_stops_of(desk, key));
+    stops.extend(unclaimed_stops_of(desk, key));
+    stops.retain(|stop| replaced.is_none_or(|old| old.id != stop.id));
+    stops
+}
+
+/// Returns the coins that these stops lock.
+pub(super) fn locked_by<'a>(stops: impl IntoIterator<Item = &'a Row>) -> Total {
+    stops.into_iter().filter_map(|stop| stop.open_quantity()).map(Total::from).sum()
 }
 
 /// Returns whether the successor of a bot can place its own stop while this unclaimed one is open. A
@@ -251,9 +268,13 @@ pub fn leaves_room_for_successor(desk: DeskView<'_>, stop: &Order) -> bool {
     stop.market == Market::Linear || giving_way.iter().any(|other| other.id == stop.id)
 }
 
+fn can_lift(desk: DeskView<'_>, key: &PositionKey) -> bool {
+    desk.protects(key) && desk.acts_for(&key.account)
+}
+
 /// Returns the restored stops that can only be those of a protected position.
 fn restored_stops_of(desk: DeskView<'_>, key: &PositionKey) -> Vec<Row> {
-    if desk.exposures.own(&key.held_by(Holder::Restored)).orders == 0 || !desk.protects(key) {
+    if desk.exposures.own(&key.held_by(Holder::Restored)).orders == 0 || !can_lift(desk, key) {
         return Vec::new();
     }
     PositionStops::of(desk, key).own_restored_stops()
@@ -262,7 +283,7 @@ fn restored_stops_of(desk: DeskView<'_>, key: &PositionKey) -> Vec<Row> {
 /// Returns the plain Spot stops that an earlier bot has placed for a protected position, and has not
 /// saved.
 fn unclaimed_stops_of(desk: DeskView<'_>, key: &PositionKey) -> Vec<Row> {
-    if bots::unclaimed_orders(desk).all(|(_, position)| position != key) || !desk.protects(key) {
+    if bots::unclaimed_orders(desk).all(|(_, position)| position != key) || !can_lift(desk, key) {
         return Vec::new();
     }
 

@@ -5,7 +5,7 @@
 //! the venue places the new order only if the old one has no fills. So a stop over a whole position can be
 //! moved, and is never lost to a replacement that was not sent.
 
-use super::{authorization, cancel, lift};
+use super::{authorization, cancel, cut, lift};
 use crate::desk::protection::{self, Event};
 use crate::desk::{DeskMut, DeskView, bots, order_store};
 use crate::orders::command::{BotState, OrderAnswer, Replace, Submit};
@@ -23,7 +23,7 @@ pub(crate) fn replace_order(desk: &mut DeskMut<'_>, replace: Replace) -> Result<
     let Replace { cancel: id, submit: Submit { intent, sender, wall_ms, state, .. } } = replace;
     let wall_ms = wall_ms.ok_or(Refusal::WallClock)?;
     // An order that names an amount to spend gets its estimated quantity.
-    let mut intent = desk.risk().sized(intent, wall_ms);
+    let intent = desk.risk().sized(intent, wall_ms);
 
     // A known key is a retry, or an error if its order has other content.
     match desk.view().order_with_key(&intent) {
@@ -38,6 +38,8 @@ pub(crate) fn replace_order(desk: &mut DeskMut<'_>, replace: Replace) -> Result<
     if desk.view().intent_of(&old).is_none() {
         return Ok(Answer::order_refused(vec![Reason::NotPermitted(Field::Order)]));
     }
+
+    let mut intent = cut::cut_to_position(desk.view(), intent, Some(&old));
 
     // A futures order that closes a position gets `reduce_only` if it would be refused without it.
     if protection::can_be_made_reducing(desk.view(), &intent) {

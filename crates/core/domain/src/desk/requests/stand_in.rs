@@ -11,7 +11,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{authorization, cancel};
+use super::{authorization, cancel, resize};
 use crate::desk::protection::{self, Counted, Event, PositionStops};
 use crate::desk::{DeskMut, DeskView, kill_switch};
 use crate::limits::{ADMITTED_STOP_DISTANCE_BPS_MIN, REINSTATEMENTS_MAX, STAND_INS_MAX};
@@ -34,6 +34,15 @@ pub enum StandInStep {
         attempts: u32,
     },
     Withdraw(OrderId),
+    /// Replace a stop that is greater than its position.
+    Resize(OrderId),
+}
+
+/// Returns whether any step can be due for an account. This is much cheaper than finding the steps.
+pub fn may_need_stand_in_steps(desk: DeskView<'_>, account: &AccountId) -> bool {
+    !desk.trading.protection.watches.is_empty()
+        || !desk.trading.switches.lifted_stops.is_empty()
+        || resize::oversold_positions(desk, account).next().is_some()
 }
 
 /// Returns the positions of an account for which a step is due.
@@ -44,6 +53,7 @@ pub fn due_stand_in_steps(
 ) -> Vec<(PositionKey, StandInStep)> {
     let placed = desk.trading.switches.lifted_stops.values().map(|lifted| &lifted.position);
     let keys = protection::owing_positions(desk).chain(placed).filter(|key| key.account == *account);
+    let keys = keys.chain(resize::oversold_positions(desk, account));
 
     let with_step = |key: &PositionKey| Some((key.clone(), due_step(desk, key, present)?));
     BTreeSet::from_iter(keys).into_iter().filter_map(with_step).collect()
@@ -57,6 +67,8 @@ pub(crate) fn step_stand_in(desk: &mut DeskMut<'_>, request: StandIn) -> Result<
     let answer = match due_step(desk.view(), &position, desk.present()) {
         Some(StandInStep::Place { .. }) => place(desk, &position, wall_ms),
         Some(StandInStep::Withdraw(stop)) => withdraw(desk, &position, stop, wall_ms),
+        Some(StandInStep::Resize(stop)) => resize::replace_by_smaller(desk, &position, stop, wall_ms)
+            .or_else(|| withdraw(desk, &position, stop, wall_ms)),
         None => None,
     };
     Ok(Answer::Order(Box::new(answer.unwrap_or(OrderAnswer::Refused { reasons: vec![Reason::NotInState] }))))
@@ -67,11 +79,18 @@ fn due_step(desk: DeskView<'_>, key: &PositionKey, present: TermAndTime) -> Opti
     if desk.clock.level < level::STAND_IN_STOPS || desk.trading.switches.is_recovering {
         return None;
     }
+    // On a direct account a debt only becomes a problem.
+    if desk.trading.configuration.is_direct(&key.account) && desk.is_under_protection(&key.account) {
+        return None;
+    }
 
     // A lifted stop returns by itself, for the coins that its sale leaves.
     let own_stops = kill_switch::lifted_stops_of(desk, key);
     if own_stops.iter().any(|(stop, lifted)| lifted.cancel.is_some() || stop.end_at_venue().is_some()) {
         return None;
+    }
+    if let Some(stop) = resize::oversized_stop(desk, key, present) {
+        return Some(StandInStep::Resize(stop));
     }
     if let Some((stop, _)) = own_stops.iter().rfind(|(stop, _)| is_surplus(desk, key, stop)) {
         return Some(StandInStep::Withdraw(stop.id));

@@ -3,7 +3,7 @@
 //! A submission has one leg, or two: the stop and then the target. They must never part, so all get the same
 //! [`Handling`], and the answer names the first.
 
-use super::{authorization, lift};
+use super::{authorization, cut, lift};
 use crate::desk::protection::{self, Event};
 use crate::desk::{DeskMut, DeskView, bots, order_store};
 use crate::limits::{HOLD_MS_MAX, HOLDS_ENDED_PER_COMMAND_MAX};
@@ -102,11 +102,12 @@ fn submit_legs(desk: &mut DeskMut<'_>, legs: Vec<Intent>, submit: &Submit) -> Re
     Ok(Answer::Order(Box::new(answer)))
 }
 
-/// Gives an order by amount its quantity, and adds `reduce_only` to a futures exit that would be refused
-/// for the lack of it.
+/// Gives an order by amount its quantity, cuts a Spot sale to its position, and adds `reduce_only` to a futures
+/// exit that would be refused for the lack of it.
 fn prepared(desk: DeskView<'_>, present: TermAndTime, mut submission: Submission) -> Submission {
     let wall_ms = submission.wall_ms;
-    submission.legs = submission.legs.into_iter().map(|leg| desk.risk().sized(leg, wall_ms)).collect();
+    let sized = submission.legs.into_iter().map(|leg| desk.risk().sized(leg, wall_ms));
+    submission.legs = sized.map(|leg| cut::cut_to_position(desk, leg, None)).collect();
 
     if protection::can_be_made_reducing(desk, &submission.legs[0]) {
         submission.legs[0].options.made_reducing = check_new(desk, present, &submission).is_err();

@@ -9,15 +9,17 @@ use crate::desk::{DeskView, protection};
 use crate::level;
 use crate::limits::ADVISED_ORDERS_MAX;
 use crate::orders::reason::{Limit, LimitScope};
-use crate::orders::{Intent, Order, OrderId, Reason};
+use crate::orders::{Intent, Order, OrderId, Reason, Side};
 use crate::trading::{Market, Overlap, PositionKey, Total, Unassigned};
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Advice {
     /// The order is an exit, and would pass the limits on size of this scope with `limit_exits = false`.
     LimitExits(LimitScope),
     /// The order is against the position, but unassigned trades may have closed this much of it.
-    Unassigned { holder: Unassigned, quantity: Total },
+    Unassigned { holder: Unassigned, quantity: Total, position: PositionKey },
+    /// The strategy may be meant to sell coins that it has not bought.
+    GiveCoins(PositionKey),
     /// The old order of a replacement counts beside the new one.
     CancelFirst,
     /// Another open order of the strategy uses up the position.
@@ -84,8 +86,22 @@ pub fn advice(
     if is_against_position {
         for holder in Unassigned::ALL {
             let quantity = risk.unassigned_against(&key, intent.side, holder);
-            advice.extend((!quantity.is_zero()).then_some(Advice::Unassigned { holder, quantity }));
+            advice.extend((!quantity.is_zero()).then_some(Advice::Unassigned {
+                holder,
+                quantity,
+                position: key.clone(),
+            }));
         }
+    }
+
+    // No cancel helps a sale beyond the own coins. A grid or a market maker can be meant to begin with one.
+    if intent.side == Side::Sell
+        && risk.sells_only_own_coins(&key)
+        && Total::from(intent.quantity) > risk.own_coins(&key).plus(desk.cut_max(&key))
+    {
+        let is_refused = reasons.iter().any(|reason| matches!(reason, Reason::LongOnly { .. }));
+        advice.extend((is_refused && !desk.is_in_doubt(&key)).then_some(Advice::GiveCoins(key)));
+        return advice;
     }
 
     // The order alone would fit the position, so other open orders use it up.
@@ -124,6 +140,11 @@ fn competing_orders(desk: DeskView<'_>, intent: &Intent, replaced: Option<OrderI
     open.into_iter().take(ADVISED_ORDERS_MAX).map(|order| advise(order)).collect()
 }
 
+fn adjust_command(PositionKey { account, symbol, holder, .. }: &PositionKey) -> String {
+    let strategy = holder.strategy().map_or("S", |strategy| strategy.as_str());
+    format!("tenure position adjust --account {account} --symbol {symbol} --strategy {strategy}")
+}
+
 fn is_position_limit(reason: &Reason) -> bool {
     matches!(reason, Reason::Limit { limit: Limit::Position, .. })
 }
@@ -137,16 +158,22 @@ impl fmt::Display for Advice {
                     "this order is an exit: it passes with limit_exits = false in the limits of {scope}"
                 )
             }
-            Self::Unassigned { holder, quantity } => {
+            Self::Unassigned { holder, quantity, position } => {
                 let (trades, source) = match holder {
                     Unassigned::ByHand => ("trades by hand", "by-hand"),
                     Unassigned::Restored => ("restored orders", "restored"),
                 };
                 write!(
                     f,
-                    "{trades} of {quantity} count against the position until they are assigned with `tenure position adjust --from {source}`"
+                    "{trades} of {quantity} count against the position until they are assigned: `{} --from {source} --by QUANTITY --reason WHY`, without --strategy if they were not the bot's",
+                    adjust_command(position)
                 )
             }
+            Self::GiveCoins(position) => write!(
+                f,
+                "if the strategy is meant to sell coins of the holdings, give them to it: `{} --by QUANTITY --reason WHY`",
+                adjust_command(position)
+            ),
             Self::CancelFirst => f.write_str(
                 "the old order counts until it is canceled: cancel it first, then place the new one",
             ),
@@ -154,7 +181,7 @@ impl fmt::Display for Advice {
                 "on futures an order is an exit only with reduce_only, which the exchange enforces",
             ),
             Self::CloseFirst => f.write_str(
-                "with protect_positions a reversal counts in full, because a stop could close the position before it: close the position with reduce_only, then open the new one",
+                "a reversal counts in full, because the stop could close the position before it: close the position with reduce_only, then open the new one",
             ),
             Self::RenewExits => f.write_str(
                 "a reducing order on this side may have closed the position before the entries that have filled beside it, so position_max counts it as filled: cancel it, and then place it again",

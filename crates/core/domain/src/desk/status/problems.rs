@@ -306,12 +306,21 @@ fn unassigned_against_strategies(desk: DeskView<'_>) -> Vec<RiskProblem> {
     let mut by_hand = BTreeSet::new();
     for key in desk.trading.position_keys().filter(|key| key.holder.strategy().is_some()) {
         let against = risk.unassigned_against(key, risk.closing_side(key), Unassigned::ByHand);
-        if !against.is_zero() && desk.is_tradable(key) {
+        // The dust of a closed trade needs no decision, also once the bot has bought again.
+        let is_dust = desk
+            .trading
+            .doubt(key, desk.clock.level)
+            .is_some_and(|it| it == against && desk.is_dust(key, it));
+        if !against.is_zero() && !is_dust && desk.is_tradable(key) {
             by_hand.insert(key.held_by(Holder::ByHand));
         }
     }
 
-    let problem = |position| RiskProblem::Unassigned { quantity: desk.trading.quantity(&position), position };
+    let problem = |position: PositionKey| {
+        let sold = desk.trading.sold_by_hand(&position);
+        let quantity = if sold.is_zero() { desk.trading.quantity(&position) } else { sold.negated() };
+        RiskProblem::Unassigned { quantity, position }
+    };
     by_hand.into_iter().map(problem).collect()
 }
 

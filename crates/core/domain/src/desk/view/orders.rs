@@ -65,7 +65,13 @@ impl<'a> DeskView<'a> {
 
     /// Returns the data that the sender of a request about this order must sign.
     pub(crate) fn signing(self, order: &Order, wall_ms: i64) -> Signing {
-        Signing { client_order_id: self.client_order_id(order), wall_ms, window_ms: self.window_ms(order) }
+        let cut = order.intent().filter(|intent| intent.options.asked_quantity.is_some());
+        Signing {
+            client_order_id: self.client_order_id(order),
+            wall_ms,
+            window_ms: self.window_ms(order),
+            cut_quantity: cut.map(|intent| intent.quantity),
+        }
     }
 
     /// Returns the time after its authorisation in which a request can reach the venue; 0 if the desk no

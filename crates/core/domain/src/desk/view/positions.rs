@@ -5,7 +5,7 @@ use super::DeskView;
 use crate::orders::Side;
 use crate::trading::account::AccountMode;
 use crate::trading::strategy::Strategy;
-use crate::trading::{Market, PositionKey, Total};
+use crate::trading::{Holder, Market, PositionKey, Total};
 use crate::{AccountId, LeaseName, level};
 
 // Strategy and rules.
@@ -26,9 +26,14 @@ impl<'a> DeskView<'a> {
         self.strategy_of(position).is_some_and(|strategy| self.lease_of(&strategy.lease).is_some())
     }
 
-    /// Returns whether an account is *under protection*: the rules of protection hold for it, which need
-    /// feature level 7 and the cluster to send its orders.
+    /// Returns whether an account is *under protection*: the rules of protection hold for it.
     pub(crate) fn is_under_protection(self, account: &AccountId) -> bool {
+        self.acts_for(account)
+            || (self.clock.level >= level::DIRECT_PROTECTION && self.trading.configuration.is_direct(account))
+    }
+
+    /// Returns whether protection may also send, change and cancel the orders of an account.
+    pub(crate) fn acts_for(self, account: &AccountId) -> bool {
         let account = self.trading.configuration.account(account);
         self.clock.level >= level::PROTECTION
             && account.is_some_and(|account| account.mode == AccountMode::Gateway)
@@ -89,9 +94,23 @@ impl DeskView<'_> {
         risk.closing_side(key) == side && !self.is_dust(key, risk.position_to_cover(key).absolute())
     }
 
-    /// Returns whether a quantity is between zero and a position, before or after its fees.
+    /// Returns whether unassigned trades may have closed more than dust of a long position.
+    pub(crate) fn is_in_doubt(self, key: &PositionKey) -> bool {
+        !self.is_dust(key, self.risk().all_unassigned_against(key, Side::Sell))
+    }
+
+    /// Returns the most by which a sale is cut to the own coins of its position. In doubt none is: its bot must
+    /// not take a trade for closed of which a part may be left.
+    pub(crate) fn cut_max(self, key: &PositionKey) -> Total {
+        if self.is_in_doubt(key) { Total::ZERO } else { self.risk().overlooked_coins(key) }
+    }
+
+    /// Returns whether a quantity is between zero and a position, before or after its fees. Sales by hand can be
+    /// assigned even if purchases by hand offset them.
     pub(crate) fn has_quantity(self, key: &PositionKey, quantity: Total) -> bool {
-        let bounds = [Total::ZERO, self.trading.counters.position(key), self.trading.quantity(key)];
+        let sold = if key.holder == Holder::ByHand { self.trading.sold_by_hand(key) } else { Total::ZERO };
+        let bounds =
+            [Total::ZERO, self.trading.counters.position(key), self.trading.quantity(key), sold.negated()];
         bounds.iter().any(|bound| *bound <= quantity) && bounds.iter().any(|bound| *bound >= quantity)
     }
 }

@@ -198,11 +198,8 @@ impl RiskView<'_> {
         let Intent { symbol, side, quantity, .. } = intent;
         let added = overlap.added_quantity((*quantity).into());
 
-        // `long_only` refuses a sale of more than the strategy can sell without going short.
-        if limits.long_only && *side == Side::Sell {
-            let sellable = self.sellable(&PositionKey::of(intent));
-            let reason = Reason::LongOnly { scope: key.scope(), sellable: sellable.decimal() };
-            objections.add(Control::LongOnly, (added > sellable).then_some(reason));
+        if limits.long_only == Some(true) && *side == Side::Sell {
+            self.check_long_only(intent, overlap, key, objections);
         }
 
         let Some(position_max) = limits.position_max else { return };
@@ -210,7 +207,8 @@ impl RiskView<'_> {
         // Both positions are positive in the direction of the order: long for a buy, and short for a sale.
         let position_name = (symbol, intent.options.position_side);
         let before = self.worst_position(&key.owner, position_name, instrument, *side);
-        let after = before.plus(added).plus(self.unreliable_offset(intent, &key.owner, position_max));
+        let offset = self.unreliable_offset(intent, &key.owner, position_max, objections.waivers);
+        let after = before.plus(added).plus(offset);
         let reason = |position| exceeded(Limit::Position, key.scope(), limits.position_max, position);
 
         // At earlier feature levels the limit refuses exits too.
@@ -231,6 +229,34 @@ impl RiskView<'_> {
             Control::Position
         };
         objections.add(control, reason(after));
+    }
+
+    /// Checks a sale against the `long_only` of one table of limits.
+    fn check_long_only(
+        &self,
+        intent: &Intent,
+        overlap: Overlap,
+        table: &LimitKey,
+        objections: &mut Objections,
+    ) {
+        let position = PositionKey::of(intent);
+        if !self.trading.configuration.long_only_tables(&position).contains(table) {
+            return;
+        }
+
+        let quantity = Total::from(intent.quantity);
+        let reason = |room: Total| Reason::LongOnly { scope: table.scope(), sellable: room.decimal() };
+
+        // An exit has been cut to these coins already, if fees explain the difference. So this holds for
+        // every class.
+        if self.sells_only_own_coins(&position) {
+            let room = self.room_for_sale(&position, overlap).max(Total::ZERO);
+            objections.add_faults((quantity > room).then(|| reason(room)));
+        } else {
+            let room = self.sellable(&position);
+            objections
+                .add(Control::LongOnly, (overlap.added_quantity(quantity) > room).then(|| reason(room)));
+        }
     }
 
     /// Returns whether the position of an owner can be the sum of several strategies or accounts.

@@ -9,7 +9,7 @@ use crate::trading::limits::Limits;
 /// Reasons against an order so far. Their order is a part of the replicated state, and must not change.
 pub(super) struct Objections {
     pub(super) class: Class,
-    waivers: Waivers,
+    pub(super) waivers: Waivers,
     pub(super) reasons: Vec<Reason>,
 }
 
@@ -43,8 +43,8 @@ impl Objections {
         }
     }
 
-    /// Returns whether the limits on size in a table apply to the order. An exit passes them with
-    /// `limit_exits = false`.
+    /// Returns whether the limits on size in a table apply to the order. An exit passes them unless the
+    /// table has `limit_exits = true`.
     pub(super) fn is_sized_by(&self, limits: &Limits) -> bool {
         let circumstances = Circumstances { limit_exits: limits.limits_exits(), ..Circumstances::default() };
         Control::Size.applies_to(self.class, circumstances)

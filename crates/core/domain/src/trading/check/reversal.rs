@@ -1,10 +1,11 @@
 //! Part of `position_max` for futures in one-way mode, where an entry against a position can reverse it.
 //!
-//! Reducing orders pass the limit, but they can take away the position that an entry was set against. With
-//! `protect_positions` the limit must hold whenever they are filled, even if the log has not learned of it.
+//! Reducing orders pass the limit, but they can take away the position that an entry was set against. While a
+//! position has a stop, the limit must hold whenever that is filled, even if the log has not learned of it.
 
 use crate::orders::intent::{Intent, Side};
 use crate::trading::account::AccountMode;
+use crate::trading::controls::Waivers;
 use crate::trading::exit::closed_by;
 use crate::trading::risk_view::RiskView;
 use crate::trading::scope::{Owner, PositionKey};
@@ -16,14 +17,20 @@ impl RiskView<'_> {
     /// Returns the quantity that the log sets against an entry, and that may be gone when the entry is
     /// filled. The caller adds it to the position after the order.
     ///
-    /// A reducing order can close the opposite position first, so that the entry is filled from zero. It need
-    /// not be open yet, because a later one passes this limit. So with `protect_positions` the result is the
-    /// whole position, or more if a reducing order may have closed more than that already.
+    /// A reducing order can close the opposite position first, so that the entry is filled from zero. So for a
+    /// position with a stop the result is the whole position, or more if a reducing order may have closed more
+    /// than that already.
     ///
     /// Otherwise it is the part beyond `position_max`, so that no reversal is greater than the last. Example:
     /// with a limit of 10 and a short position of 15, the result for a buy is 5, so a buy of 20 passes, and
     /// not one of 25.
-    pub(super) fn unreliable_offset(&self, intent: &Intent, owner: &Owner, position_max: Decimal) -> Total {
+    pub(super) fn unreliable_offset(
+        &self,
+        intent: &Intent,
+        owner: &Owner,
+        position_max: Decimal,
+        waivers: Waivers,
+    ) -> Total {
         let configuration = &self.trading.configuration;
         let market = configuration.market_of(&intent.account);
         if market == Market::Spot || intent.is_reducing(market) {
@@ -31,7 +38,7 @@ impl RiskView<'_> {
         }
 
         let key = PositionKey::of(intent);
-        if !self.limits_reversals(intent) {
+        if waivers.no_stop || !self.limits_reversals(intent) {
             return self.opposite(&key, intent.side).minus(position_max.into()).max(Total::ZERO);
         }
 

@@ -146,23 +146,36 @@ fn options() -> BoxedStrategy<Options> {
         option::of(name()),
         futures::options(),
         any::<(bool, bool, Option<i64>)>(),
+        (option::of(decimal()), any::<Option<u64>>()),
     )
-        .prop_map(|(numbers, self_trade_prevention, quote_quantity, list_name, of_futures, of_level_7)| {
-            let (price_protect, expires_with_position, expires_at_ms) = of_level_7;
-            let (trailing_delta_bps, venue_strategy_id, venue_strategy_type) = numbers;
-            Options {
-                trailing_delta_bps,
+        .prop_map(
+            |(
+                numbers,
                 self_trade_prevention,
-                venue_strategy_id,
-                venue_strategy_type,
                 quote_quantity,
                 list_name,
-                price_protect,
-                expires_with_position,
-                expires_at_ms,
-                ..of_futures
-            }
-        })
+                of_futures,
+                of_level_7,
+                (asked_quantity, former_id),
+            )| {
+                let (price_protect, expires_with_position, expires_at_ms) = of_level_7;
+                let (trailing_delta_bps, venue_strategy_id, venue_strategy_type) = numbers;
+                Options {
+                    trailing_delta_bps,
+                    self_trade_prevention,
+                    venue_strategy_id,
+                    venue_strategy_type,
+                    quote_quantity,
+                    list_name,
+                    price_protect,
+                    expires_with_position,
+                    expires_at_ms,
+                    asked_quantity,
+                    former_id,
+                    ..of_futures
+                }
+            },
+        )
         .boxed()
 }
 
@@ -605,8 +618,14 @@ pub(crate) fn reason() -> BoxedStrategy<Reason> {
 
 pub(super) fn order_answer() -> BoxedStrategy<OrderAnswer> {
     let signing = || {
-        (option::of(client_order_id()), any::<i64>(), any::<u64>())
-            .prop_map(|(client_order_id, wall_ms, window_ms)| Signing { client_order_id, wall_ms, window_ms })
+        (option::of(client_order_id()), any::<i64>(), any::<u64>(), option::of(decimal())).prop_map(
+            |(client_order_id, wall_ms, window_ms, cut_quantity)| Signing {
+                client_order_id,
+                wall_ms,
+                window_ms,
+                cut_quantity,
+            },
+        )
     };
     let reasons = || vec(reason(), 0..4);
     prop_oneof![

@@ -28,7 +28,8 @@ use domain::trading::market::{MarketPrice, MarketPrices};
 use domain::trading::mass_cancel::{MassCancel, Stage};
 use domain::trading::profit::{DayProfit, PositionSums, Profits};
 use domain::trading::protection::{
-    EndedStop, FailedExits, OwedStop, Protection, StopEnd, StopTerms, SuccessorPass, Watch,
+    EndedStop, FailedExits, OwedStop, Protection, SalesByHand, StopEnd, StopHabit, StopTerms, SuccessorPass,
+    Watch,
 };
 use domain::trading::reconciled::Reconciled;
 use domain::trading::reserve::Reserves;
@@ -76,7 +77,14 @@ fn limits() -> BoxedStrategy<Limits> {
     let rate = any::<(u32, u64)>().prop_map(|(count, per_ms)| MessageRate { count, per_ms });
     let numbers = || (option::of(decimal()), option::of(decimal()));
     let plain = any::<(Option<u32>, Option<u32>, Option<u64>)>();
-    (plain, numbers(), numbers(), option::of(rate), option::of(decimal()), any::<(Option<bool>, bool)>())
+    (
+        plain,
+        numbers(),
+        numbers(),
+        option::of(rate),
+        option::of(decimal()),
+        any::<(Option<bool>, Option<bool>)>(),
+    )
         .prop_map(|(plain, orders, sums, message_rate, daily_loss_max, (limit_exits, long_only))| {
             let (price_collar_bps, open_orders_max, duplicate_window_ms) = plain;
             let ((quantity_max, notional_max), (position_max, daily_notional_max)) = (orders, sums);
@@ -148,7 +156,7 @@ fn account() -> BoxedStrategy<Account> {
 fn trader() -> BoxedStrategy<Trader> {
     let on = (btree_set(name(), 0..3), btree_set(name(), 0..3));
     let all_limits = (limits(), btree_map(name(), limits(), 0..2));
-    (name(), lease_name(), on, all_limits, any::<(Option<u64>, bool, bool, bool, u32)>())
+    (name(), lease_name(), on, all_limits, any::<(Option<u64>, bool, bool, Option<bool>, u32)>())
         .prop_map(
             |(
                 id,
@@ -221,7 +229,7 @@ fn configuration() -> BoxedStrategy<Configuration> {
                 cancel_after_lease_loss_ms: None,
                 keep_stops: false,
                 protect_positions: false,
-                stop_required: false,
+                stop_required: None,
                 standbys_min: 0,
                 symbols: if trader.symbols.is_empty() { BTreeSet::new() } else { symbols.clone() },
                 limits: valid_limits(trader.limits),
@@ -773,15 +781,40 @@ fn protection() -> BoxedStrategy<Protection> {
         btree_map(name(), time(), 0..3),
         btree_map(position_key(), total(), 0..3),
         btree_map((name::<AccountId>(), name::<Symbol>(), select(&Side::ALL)), total(), 0..3),
-        btree_map(position_key(), total(), 0..3),
+        [(); 3].map(|()| btree_map(position_key(), total(), 0..3)),
+        btree_map(
+            position_key(),
+            (total(), any::<i64>()).prop_map(|(quantity, last_ms)| SalesByHand { quantity, last_ms }),
+            0..3,
+        ),
+        btree_map(
+            position_key(),
+            (option::of(select(&Side::ALL)), any::<bool>())
+                .prop_map(|(side, has_had_stop)| StopHabit { side, has_had_stop }),
+            0..3,
+        ),
     )
-        .prop_map(|(watches, exit_clocks, old_fees, entered_beside_exits, remainders)| Protection {
-            remainders,
-            watches,
-            exit_clocks,
-            old_fees,
-            entered_beside_exits,
-        })
+        .prop_map(
+            |(
+                watches,
+                exit_clocks,
+                old_fees,
+                entered_beside_exits,
+                [remainders, closed_fees, doubts],
+                sales_by_hand,
+                stop_habits,
+            )| Protection {
+                closed_fees,
+                doubts,
+                sales_by_hand,
+                stop_habits,
+                remainders,
+                watches,
+                exit_clocks,
+                old_fees,
+                entered_beside_exits,
+            },
+        )
         .boxed()
 }
 

@@ -31,7 +31,7 @@ pub(super) fn configuration(plan: &Trading) -> v1::Configuration {
         ..v1::Limits::default()
     });
     let account = |id: &str, mode: v1::AccountMode, limits: Option<v1::Limits>| v1::Account {
-        trust_bot_reports: plan.trusts_traders && mode == v1::AccountMode::Direct,
+        trust_bot_reports: Some(plan.trusts_traders && mode == v1::AccountMode::Direct),
         reconciliation: Some(mode == v1::AccountMode::Gateway),
         close_on_unknown: plan.closes_on_unknown && mode == v1::AccountMode::Gateway,
         limits: Some(limits.unwrap_or_default()),

@@ -102,6 +102,8 @@ fn push_own_parameters(query: &mut QueryString, placement: &Placement, names: &N
         expires_with_position: _,
         expires_at_ms: _,
         made_reducing: _,
+        asked_quantity: _,
+        former_id: _,
     } = intent.options;
 
     query.push(names.order_type, intent.order_type.as_str());

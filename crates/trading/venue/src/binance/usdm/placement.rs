@@ -118,6 +118,8 @@ fn terms(Placement { intent, .. }: &Placement) -> Parameters {
         list_name: _,
         // It is a part of `is_sent_reduce_only`.
         made_reducing: _,
+        asked_quantity: _,
+        former_id: _,
     } = intent.options;
 
     let (order_type, stop_price) = match trailing_delta_bps {

@@ -28,7 +28,7 @@ pub(super) fn configuration(load: &ProtectionLoad) -> v1::Configuration {
     }
 
     if plan.bots.iter().any(|bot| bot.is_short) {
-        configuration.accounts[0].limits.get_or_insert_default().long_only = false;
+        configuration.accounts[0].limits.get_or_insert_default().long_only = Some(false);
     }
     // The round trip that stands for a long history is worth about 4,000 USDT each way, and must pass the
     // limits.

@@ -1,0 +1,128 @@
+//! Replaces a Spot stop that is greater than its position by one that fits.
+//!
+//! An operator who assigns a sale by hand lowers a position, and its stop would then sell the holdings. The
+//! successor has the stop's terms and name, so its bot can take it for the same order. For a bot that does
+//! not, it [gives way](super::lift) like a stand-in.
+
+use super::{authorization, cancel};
+use crate::desk::protection::PositionStops;
+use crate::desk::{DeskMut, DeskView, kill_switch};
+use crate::orders::command::OrderAnswer;
+use crate::orders::options::Options;
+use crate::orders::order::Chain;
+use crate::orders::table::Row;
+use crate::orders::{Intent, Order, OrderId, Side, StopKind, TermAndTime};
+use crate::trading::flatten::LiftedStop;
+use crate::trading::protection::StopEnd;
+use crate::trading::{Market, PositionKey, Total};
+use crate::{AccountId, OrderKey};
+
+/// Returns the positions of an account whose open sales exceed them.
+pub(super) fn oversold_positions<'a>(
+    desk: DeskView<'a>,
+    account: &'a AccountId,
+) -> impl Iterator<Item = &'a PositionKey> {
+    let of_account = desk.exposures.positions().filter(move |key| key.account == *account);
+    of_account.filter(move |key| is_oversold(desk, key))
+}
+
+/// Returns the newest stop of a position whose stops exceed it together, if that can be replaced now.
+pub(super) fn oversized_stop(desk: DeskView<'_>, key: &PositionKey, present: TermAndTime) -> Option<OrderId> {
+    // The stops of a renamed strategy follow its position, and a flatten lifts them by itself.
+    let is_flattened = |subject| {
+        desk.trading.switches.mass_cancels.get(&subject).is_some_and(|cancel| cancel.flatten.is_some())
+    };
+    if !is_oversold(desk, key)
+        || desk.trading.configuration.missing_name(key).is_some()
+        || desk.risk().subjects_of(key, None).any(is_flattened)
+        || !kill_switch::reasons_against_reinstating(desk, key, present).is_empty()
+    {
+        return None;
+    }
+
+    // A stop that is being moved would count twice.
+    let stops = own_stops(desk, key);
+    let are_settled = stops.iter().all(|stop| stop.cancels.is_empty() && desk.orders.is_resting(stop));
+    stops.last().filter(|_| are_settled && excess(desk, key) > Total::ZERO).map(|stop| stop.id)
+}
+
+/// Authorises the replacement of an oversized stop. Returns `None` if too little is left for a stop, or if the
+/// exchange could not replace this one in one request.
+pub(super) fn replace_by_smaller(
+    desk: &mut DeskMut<'_>,
+    key: &PositionKey,
+    id: OrderId,
+    wall_ms: i64,
+) -> Option<OrderAnswer> {
+    let mut old = (**desk.orders.get(id)?).clone();
+    let intent = smaller_intent(desk.view(), key, &old, wall_ms)?;
+    desk.view().conditional_overlap(&old, &intent)?;
+
+    // The exchange fills at most one order of a chain.
+    let first = old.first_alternative().unwrap_or(id);
+    old.chain.get_or_insert_with(|| Box::new(Chain { first, replaces: None }));
+    cancel::cancel_with_other_leg(desk, old, StopEnd::ByBot);
+
+    // Its id is the serial of this command. As a first attempt it is placed again if the exchange refuses it.
+    let record = LiftedStop { position: key.clone(), cancel: None, attempts: 1 };
+    desk.trading.switches.lifted_stops.insert(OrderId(desk.clock.serial), record);
+
+    let chain = Chain { first, replaces: Some(id) };
+    match authorization::authorize_closing_in(desk, intent, Some(chain), wall_ms) {
+        OrderAnswer::Authorized { order, signing } => {
+            Some(OrderAnswer::Replacing { canceled: id, order, signing })
+        }
+        other => unreachable!("an authorisation answers {other:?}"),
+    }
+}
+
+fn is_oversold(desk: DeskView<'_>, key: &PositionKey) -> bool {
+    desk.exposures.own(key).sell > desk.trading.held(key).max(Total::ZERO)
+        && desk.risk().sells_only_own_coins(key)
+}
+
+fn own_stops<'a>(desk: DeskView<'a>, key: &'a PositionKey) -> Vec<&'a Row> {
+    let stops = PositionStops::of(desk, key);
+    let kinds = [StopKind::StopLoss, StopKind::Unactivated].into_iter();
+    kinds.flat_map(|kind| stops.of_kind(kind)).filter(|stop| stop.side() == Some(Side::Sell)).collect()
+}
+
+/// Returns the quantity by which the stops of a position exceed it. A doubt does not count: the stop stays
+/// until the sale by hand is assigned.
+fn excess(desk: DeskView<'_>, key: &PositionKey) -> Total {
+    super::lift::locked_by(own_stops(desk, key)).minus(desk.trading.held(key).max(Total::ZERO))
+}
+
+fn smaller_intent(desk: DeskView<'_>, key: &PositionKey, stop: &Order, wall_ms: i64) -> Option<Intent> {
+    let instrument = desk.trading.configuration.instrument_of(&key.account, &key.symbol)?;
+    let fitting = Total::from(stop.open_quantity()?).minus(excess(desk, key)).max(Total::ZERO);
+    let quantity = fitting.decimal().rounded_down_to(instrument.step).shortest();
+
+    let original = desk.intent_of(stop)?.into_owned();
+    let own = desk.closing_intent(key, Side::Sell, quantity, wall_ms)?;
+
+    // A stand-in has no id that its bot knows. A list ends with its stop, and its bot must see that.
+    let is_in_list = stop.other_leg().is_some() || stop.list().is_some();
+    let former_id = stop.former_id().and_then(|id| id.parse().ok());
+    let known_id = former_id.or((!stop.is_closing).then_some(stop.id.0.0)).filter(|_| !is_in_list);
+
+    let intent = Intent {
+        key: known_id.and_then(|_| key_of_successor(stop, wall_ms)).unwrap_or(own.key),
+        token: own.token,
+        quantity,
+        options: Options { former_id: known_id, ..original.options.for_copy() },
+        ..original
+    };
+    let is_valid = intent.faults().is_empty() && instrument.faults(&intent, Market::Spot).is_empty();
+    let is_free = desk.order_with_key(&intent).is_none();
+    (is_valid && is_free && !desk.is_dust(key, quantity.into())).then_some(intent)
+}
+
+/// Returns the bot's name for a stop behind a new timestamp; `None` if that is too long for a key.
+fn key_of_successor(stop: &Order, wall_ms: i64) -> Option<OrderKey> {
+    let name = match stop.intent() {
+        Some(intent) => intent.key.without_timestamp(),
+        None => stop.external_client_id()?.as_str(),
+    };
+    format!("{wall_ms}-{name}").parse().ok()
+}

@@ -1,0 +1,130 @@
+//! The effects of the feature level that makes a desk safe without a setting.
+
+use domain::State;
+use domain::orders::report::Weight;
+use domain::trading::account::Account;
+use domain::trading::limits::Limits;
+use domain::trading::strategy::Strategy;
+use domain::trading::{Holder, Market, PositionKey, Total};
+
+use crate::account::position::options;
+use crate::risk::{first_of, named};
+
+/// Name of the strategy that `tenure setup` writes for orders by hand.
+const MANUAL: &str = "manual";
+
+/// Returns the changes of the desk, their meaning for each strategy, and the steps that an operator should take
+/// first.
+pub(super) fn effects(state: &State) -> Vec<String> {
+    let configuration = &state.trading().configuration;
+    let changes = configuration.upgrade_changes().into_iter().map(|change| format!("desk: {change}"));
+    let strategies = configuration.strategies().filter_map(|strategy| new_behaviour(state, strategy));
+
+    let positions = || state.trading().position_keys();
+    let shorts = first_of(positions().filter_map(|key| short_on_spot(state, key)));
+    let sales = first_of(positions().filter_map(|key| unassigned_sale(state, key)));
+
+    changes.chain(strategies).chain(shorts).chain(sales).chain(dead_man_switch_by_hand(state)).collect()
+}
+
+/// Describes all that changes for one strategy; `None` if nothing does.
+fn new_behaviour(state: &State, strategy: &Strategy) -> Option<String> {
+    let configuration = &state.trading().configuration;
+    let accounts = || strategy.accounts.iter().filter_map(|id| configuration.account(id));
+    let has_account = |is_wanted: fn(&Account) -> bool| accounts().any(is_wanted);
+
+    let of_accounts = accounts().flat_map(|account| account.symbol_limits.values().chain([&account.limits]));
+    let mut tables = of_accounts.chain(strategy.symbol_limits.values()).chain([&strategy.limits]);
+    let traps_exits = tables.any(|limits: &Limits| limits.has_size() && limits.limit_exits.is_none());
+
+    let is_spot = |account: &Account| account.market() == Market::Spot;
+    let is_direct = accounts().any(|account| configuration.is_direct(&account.id));
+    let sells_holdings = strategy.limits.long_only.is_none()
+        && accounts().any(|account| is_spot(account) && account.limits.long_only.is_none());
+
+    let changes = [
+        (sells_holdings, "on Spot it can no longer sell the holdings, unless you then set long_only = false"),
+        (
+            has_account(is_spot),
+            "a sale beyond its own coins is cut by the fees, or refused, and a stop that is too large is replaced",
+        ),
+        (
+            !strategy.protect_positions || is_direct,
+            "its bot cannot cancel a stop that it could not replace, and a lost stop is a problem",
+        ),
+        (
+            strategy.cancel_after_lease_loss_ms.is_some() && !strategy.keep_stops,
+            "the loss of its lease leaves its stops",
+        ),
+        (traps_exits, "its exits pass the limits on size"),
+        (
+            has_account(|account| !account.is_followed() && account.bot_reports == Weight::Hint),
+            "its bot's reports close its orders, and count for the circuit breaker",
+        ),
+        (
+            has_account(|account| account.market() == Market::Linear),
+            "position_max counts a reversal on futures in full only while the position has a stop",
+        ),
+        (
+            strategy.stop_required.is_none(),
+            "once it has used a stop, a position without one for 30 s is a problem",
+        ),
+    ];
+
+    let changes =
+        Vec::from_iter(changes.into_iter().filter(|(applies, _)| *applies).map(|(_, change)| change));
+    (!changes.is_empty()).then(|| format!("strategy {}: {}", strategy.id, changes.join("; ")))
+}
+
+/// Describes a strategy that has sold holdings. Its next purchases would only fill that gap, and could be neither
+/// sold nor protected.
+fn short_on_spot(state: &State, key: &PositionKey) -> Option<String> {
+    let strategy = key.holder.strategy().filter(|_| is_spot(state, key))?;
+    let missing = state.trading().held(key).negated();
+    (missing > Total::ZERO).then(|| {
+        format!(
+            "{} is short {missing}, and could not sell that much of its next purchases; first run: \
+             tenure position adjust {} --strategy {strategy} --by {missing} --reason WHY",
+            named(key),
+            options(key)
+        )
+    })
+}
+
+/// Describes sales by hand that will count against a strategy's position.
+fn unassigned_sale(state: &State, key: &PositionKey) -> Option<String> {
+    let trading = state.trading();
+    let quantity = trading.quantity(key);
+    let is_affected = |other: &PositionKey| {
+        other.holder.strategy().is_some()
+            && other.held_by(Holder::ByHand) == *key
+            && trading.held(other) > Total::ZERO
+    };
+
+    let is_sale = key.holder == Holder::ByHand && quantity < Total::ZERO && is_spot(state, key);
+    (is_sale && trading.position_keys().any(is_affected)).then(|| {
+        format!(
+            "sales by hand of {} in {} on account {} will keep its strategies from selling that much; first run, with --strategy S \
+             if they have closed a bot's position: tenure position adjust {} --from by-hand --by {quantity} --reason WHY",
+            quantity.negated(),
+            key.symbol,
+            key.account,
+            options(key)
+        )
+    })
+}
+
+/// Describes the dead-man switch that an earlier `tenure setup` has written for orders by hand.
+fn dead_man_switch_by_hand(state: &State) -> Option<String> {
+    let manual =
+        state.trading().configuration.strategies().find(|strategy| strategy.id.as_str() == MANUAL)?;
+    let delay_ms = manual.cancel_after_lease_loss_ms?;
+    Some(format!(
+        "strategies.{MANUAL}.cancel_after_lease_loss_ms cancels your orders by hand after {} s; remove it from the desk file",
+        delay_ms / 1000
+    ))
+}
+
+fn is_spot(state: &State, key: &PositionKey) -> bool {
+    state.trading().configuration.market_of(&key.account) == Market::Spot
+}
