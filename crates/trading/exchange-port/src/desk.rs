@@ -18,6 +18,8 @@ pub(crate) struct Desk {
     pub(crate) symbols: BTreeSet<String>,
     /// The settings of a futures account. Empty for any other.
     pub(crate) futures: v1::FuturesSettings,
+    /// The symbols in which the bot is shown only its strategy's own coins.
+    pub(crate) own_symbols: BTreeSet<String>,
 }
 
 impl Desk {
@@ -35,15 +37,34 @@ impl Desk {
             instruments.map(|instrument| (instrument.symbol.clone(), instrument)).collect();
 
         // A strategy without a list of symbols may trade all.
-        let symbols = match strategies.into_iter().find(|listed| listed.id == settings.strategy) {
+        let strategy = strategies.into_iter().find(|listed| listed.id == settings.strategy);
+        let symbols: BTreeSet<String> = match &strategy {
             Some(strategy) if strategy.symbols.is_empty() => rules.keys().cloned().collect(),
-            Some(strategy) => strategy.symbols.into_iter().collect(),
+            Some(strategy) => strategy.symbols.iter().cloned().collect(),
             None => BTreeSet::new(),
         };
 
-        let account = accounts.into_iter().find(|listed| listed.id == settings.account);
-        Self { rules, symbols, futures: account.and_then(|account| account.futures).unwrap_or_default() }
+        let account = accounts.into_iter().find(|listed| listed.id == settings.account).unwrap_or_default();
+        let strategy = strategy.unwrap_or_default();
+        let is_narrowed = |symbol: &&String| {
+            account.futures.is_none() && (settings.own_balances || is_long_only(&account, &strategy, symbol))
+        };
+        let own_symbols = symbols.iter().filter(is_narrowed).cloned().collect();
+        Self { rules, symbols, futures: account.futures.unwrap_or_default(), own_symbols }
     }
+}
+
+/// Returns whether `long_only` holds on Spot. The narrowest table that has it decides, and of two equally narrow
+/// ones the stricter.
+fn is_long_only(account: &v1::Account, strategy: &v1::Strategy, symbol: &str) -> bool {
+    let in_table = |limits: &Option<v1::Limits>| limits.as_ref()?.long_only;
+    let in_symbol =
+        |tables: &[v1::SymbolLimits]| in_table(&tables.iter().find(|it| it.symbol == symbol)?.limits);
+
+    in_symbol(&strategy.symbol_limits)
+        .or(in_table(&strategy.limits).max(in_symbol(&account.symbol_limits)))
+        .or(in_table(&account.limits))
+        .unwrap_or(true)
 }
 
 impl Port {

@@ -2,7 +2,8 @@
 //!
 //! An *adopted* order was placed without the cluster, and an operator has given it to the strategy: its
 //! former id is the exchange's. A *restored* order is newer than the backup from which the cluster was
-//! restored: its former id is the lost cluster's.
+//! restored: its former id is the lost cluster's. A *resized* stop has replaced one that was greater than its
+//! position, and has the id of that one.
 //!
 //! The bot must never be shown such an order under another id, because it would take it for a second order.
 //! So all JSON has [`Order::known_id`], and all commands have [`Order::id`].
@@ -31,8 +32,8 @@ const ID_DIGITS: usize = 9;
 const ID_BASE: u32 = 36;
 
 impl Port {
-    /// Reads the strategy's adopted orders of one symbol or of all into the view, which lacks those that have
-    /// closed before the port started.
+    /// Reads the strategy's adopted and resized orders of one symbol or of all into the view, which lacks those
+    /// that have closed before the port started.
     pub(crate) async fn read_adopted(&self, symbol: Option<&str>, deadline: Deadline) -> Result<(), Refusal> {
         // An older node would skip the filter, and list all orders.
         if !self.has_level(PROTECTION_LEVEL, deadline).await? {

@@ -51,6 +51,7 @@ mod public;
 mod query;
 mod refusal;
 mod relay;
+mod resizes;
 mod routes;
 #[cfg(test)]
 mod routes_page;

@@ -66,6 +66,8 @@ pub(crate) enum Origin {
     Adopted,
     /// It is external only because the cluster was restored from an earlier backup.
     Restored,
+    /// The cluster has placed it instead of the stop with this id in the log, which was greater than its position.
+    Resized(u64),
     /// It was placed by hand or by the exchange. Only such an order is not covered by the lease.
     Foreign,
 }
@@ -139,7 +141,7 @@ impl Order {
         let known_id = former_id(&order).unwrap_or(order.order_id);
         let known_list_id = match origin {
             Origin::Adopted => order.venue_list_id.as_deref().and_then(|id| id.parse().ok()),
-            Origin::Submitted | Origin::Restored | Origin::Foreign => order.list_id,
+            Origin::Submitted | Origin::Restored | Origin::Resized(_) | Origin::Foreign => order.list_id,
         };
         let leg = order.list_id.zip(order.other_leg_id).map(|(list_id, other_id)| Leg {
             list_id,
@@ -157,12 +159,14 @@ impl Order {
         let has_order = order.venue_order_id.is_some() || !fills.is_empty();
         let has_triggered = terms.has_trigger() && has_order && is_quantity_known;
 
-        let is_closing = has_flag(&order, "closing");
+        let is_closing = has_flag(&order, "closing") && !matches!(origin, Origin::Resized(_));
         let awaits_fills = awaits_fills(&order);
         let has_unknown_outcome = stage == Stage::Sent && order.reason.is_some();
         let forced = order.forced();
-        let key =
-            if origin == Origin::Submitted { order.key } else { external_key(&order, origin, known_id) };
+        let key = match origin {
+            Origin::Submitted | Origin::Resized(_) => order.key,
+            Origin::Adopted | Origin::Restored | Origin::Foreign => external_key(&order, origin, known_id),
+        };
 
         Some(Self {
             id: order.order_id,
@@ -203,7 +207,7 @@ impl Order {
             names.push(Name::List(leg.list_client_id.clone()));
         }
 
-        if matches!(self.origin, Origin::Adopted | Origin::Restored) {
+        if matches!(self.origin, Origin::Adopted | Origin::Restored | Origin::Resized(_)) {
             names.push(Name::Former(self.known_id));
             names.extend(self.known_list_id.map(Name::Former));
         }
@@ -230,6 +234,12 @@ impl Order {
             list_client_id: name::of_external(known_list_id, ForcedCause::Unspecified),
             other_id: other.id,
         })
+    }
+
+    /// Returns the ids in the log of the stop that a resized one replaces, and of that one.
+    pub(crate) fn resizing(&self) -> Option<(u64, u64)> {
+        let Origin::Resized(replaced) = self.origin else { return None };
+        Some((replaced, self.id))
     }
 
     /// Returns the id of the order's group: that of its list, or else its own.
@@ -284,6 +294,10 @@ impl Order {
 
 impl Origin {
     fn from_api(order: &v1::Order) -> Self {
+        if let Some(stop) = order.replaced_id.filter(|_| order.former_order_id.is_some()) {
+            return Self::Resized(stop);
+        }
+
         // An order with one of these flags can also have those that follow it.
         let flags = [("adopted", Self::Adopted), ("restored", Self::Restored), ("external", Self::Foreign)];
         flags

@@ -280,9 +280,14 @@ impl Port {
         let in_view = || selector.by_id_in(&self.view);
 
         // An id that the view lacks is first taken for one of the log, and then for a former one.
-        let id_in_log = in_view().map_or(id, |order| order.id);
-        self.complete_group(id_in_log, deadline).await?;
-        if in_view().is_none_or(|order| (selector.shown_id)(&order) != Some(id)) {
+        let cached = in_view().map(|order| order.id);
+        self.complete_group(cached.unwrap_or(id), deadline).await?;
+
+        // A stop that was canceled before the port started can have a resized successor.
+        let may_have_successor =
+            |order: &Order| cached.is_none() && order.stage == Stage::Canceled && order.terms.has_trigger();
+        if in_view().is_none_or(|order| (selector.shown_id)(&order) != Some(id) || may_have_successor(&order))
+        {
             self.read_adopted(selector.symbol, deadline).await?;
         }
         Ok(in_view())
@@ -359,7 +364,17 @@ impl Port {
         // The view's version of an order replaces the log's, so that no list is ahead of the user data
         // stream.
         let orders = closed.into_iter().chain(self.view.list(symbol, |_| true));
-        Ok(orders.map(|order| (order.id, order)).collect())
+        let mut orders = BTreeMap::from_iter(orders.map(|order| (order.id, order)));
+
+        // For the bot a resized stop and the one that it has replaced are one order.
+        for (replaced, successor) in Vec::from_iter(orders.values().filter_map(|order| order.resizing())) {
+            orders.remove(if orders.get(&successor).is_none_or(|order| order.stage.is_placed()) {
+                &replaced
+            } else {
+                &successor
+            });
+        }
+        Ok(orders)
     }
 }
 

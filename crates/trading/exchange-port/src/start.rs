@@ -37,7 +37,7 @@ pub struct Settings {
     pub account: String,
     pub algorithm: String,
     pub trader: String,
-    /// Whether a Spot port shows only the strategy's part of the coins that it trades.
+    /// Whether a Spot port shows only the strategy's own coins even without `long_only`.
     pub own_balances: bool,
     pub preset: Option<Preset>,
     /// The gRPC endpoints of all nodes.
@@ -277,7 +277,7 @@ impl Settings {
         if dialect.shows_external_orders {
             tokio::spawn(port.clone().follow_desk());
         }
-        if self.own_balances {
+        if !port.last_desk().own_symbols.is_empty() {
             tokio::spawn(port.clone().follow_own_coins());
         }
 

@@ -22,6 +22,7 @@ use crate::group::Group;
 use crate::limits::CLOSED_KEPT_MAX;
 use crate::name::Name;
 use crate::order::{Order, Origin, Stage};
+use crate::resizes::{Admitted, Resizes};
 use crate::terms::Terms;
 
 pub(crate) struct View {
@@ -40,6 +41,7 @@ struct Orders {
     /// The keys of the orders that do not become visible by themselves, because their placements choose the
     /// moment.
     deferred: HashSet<String>,
+    resizes: Resizes,
     /// The ids of the closed orders, in the order of their closing.
     closed: VecDeque<u64>,
     /// An order up to this id that is not here was placed before the port started, or was evicted: it is not
@@ -80,8 +82,17 @@ impl View {
     }
 
     /// Stores a version of an order and publishes its changes, unless that version or a newer one is known.
-    pub(crate) fn apply(&self, mut order: Order) {
+    pub(crate) fn apply(&self, order: Order) {
         let mut orders = self.orders.lock();
+        match orders.resizes.admit(order) {
+            Admitted::Nothing => {}
+            Admitted::Version(order) => self.apply_version(&mut orders, order, None),
+            Admitted::Successor { order, replaced } => self.apply_version(&mut orders, order, Some(replaced)),
+        }
+    }
+
+    /// Does the same for a version that the bot may see. It takes the place of the `replaced` order.
+    fn apply_version(&self, orders: &mut Orders, mut order: Order, replaced: Option<u64>) {
         if orders.by_id.get(&order.id).is_some_and(|entry| entry.order.serial >= order.serial) {
             return;
         }
@@ -89,7 +100,10 @@ impl View {
         orders.join_adopted_legs(&mut order);
         let order = Arc::new(order);
         let previous = orders.store(order.clone());
-        self.publish_if_placed(&mut orders, order.id);
+        if let Some(replaced) = replaced {
+            orders.take_over(replaced, order.id);
+        }
+        self.publish_if_placed(orders, order.id);
 
         let was_closed = previous.is_some_and(|previous| previous.stage.is_closed());
         if order.stage.is_closed() && !was_closed {
@@ -299,6 +313,17 @@ impl Orders {
             self.by_name.extend(order.names().into_iter().map(|name| (name, order.id)));
         }
         Some(previous)
+    }
+
+    /// Drops a stop for its resized successor, whose events go on from the version that the bot has seen.
+    fn take_over(&mut self, replaced: u64, successor: u64) {
+        let Some(old) = self.by_id.remove(&replaced) else { return };
+        for name in old.order.names() {
+            self.by_name.remove(&(name, replaced));
+        }
+        if let Some(entry) = self.by_id.get_mut(&successor) {
+            entry.shown = old.shown.or(entry.shown.take());
+        }
     }
 
     /// Ties a leg of an adopted OCO list and the other leg to each other, if that is here.

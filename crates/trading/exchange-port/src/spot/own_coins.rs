@@ -1,10 +1,11 @@
-//! `--own-balances`: narrows the account's balances to the strategy's *own coins*.
+//! Narrows the account's balances to the strategy's *own coins*, for a strategy with `long_only` or under
+//! `--own-balances`.
 //!
-//! These are the assets that the strategy trades and never pays with. Their balance is the strategy's
-//! position in the log, so a bot notices a flatten, and sells neither holdings nor the coins of another
-//! strategy. It never exceeds the account's balance.
+//! These are the assets that the strategy trades. Their balance is the quantity that it certainly has, so a bot
+//! notices a flatten, and sells neither holdings nor the coins of another strategy. It never exceeds the
+//! account's balance. An asset that the strategy can also pay with is its own only while it has a position in it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use rust_decimal::Decimal;
@@ -36,8 +37,10 @@ struct OwnCoins(BTreeMap<String, Own>);
 
 #[derive(Default, PartialEq, Eq)]
 struct Own {
-    /// The strategy's position.
+    /// The part of the strategy's position that it certainly has.
     held: Decimal,
+    /// Whether the position is large enough to be sold.
+    is_open: bool,
     /// The quantity in its open sales.
     on_sale: Decimal,
 }
@@ -45,17 +48,20 @@ struct Own {
 impl OwnCoins {
     /// Adds up the strategy's positions by base asset. An own coin without a position is listed with zero.
     fn from_positions(desk: &Desk, positions: &[v1::Position]) -> Self {
-        let traded = || desk.symbols.iter().filter_map(|symbol| desk.rules.get(symbol));
-        let is_paid_with = |asset: &String| traded().any(|instrument| instrument.quote == *asset);
-
         let mut coins = BTreeMap::<String, Own>::new();
-        for instrument in traded().filter(|instrument| !is_paid_with(&instrument.base)) {
+        for instrument in desk.own_symbols.iter().filter_map(|symbol| desk.rules.get(symbol)) {
             let own = coins.entry(instrument.base.clone()).or_default();
             for position in positions.iter().filter(|position| position.symbol == instrument.symbol) {
-                own.held += decimal(&position.quantity);
+                let held = decimal(position.own_quantity.as_ref().unwrap_or(&position.quantity));
+                own.held += held;
                 own.on_sale += decimal(&position.open_sell);
+                own.is_open |= decimal(&position.quantity) >= decimal(&instrument.quantity_min);
             }
         }
+
+        let traded = desk.symbols.iter().filter_map(|symbol| desk.rules.get(symbol));
+        let paid_with = BTreeSet::from_iter(traded.map(|instrument| &instrument.quote));
+        coins.retain(|asset, own| own.is_open || !paid_with.contains(asset));
         Self(coins)
     }
 
@@ -77,7 +83,7 @@ impl OwnCoins {
 }
 
 impl Port {
-    /// Narrows the balances in the answer to a signed read, if the settings ask for that, and frees the
+    /// Narrows the balances in the answer to a signed read, if the desk asks for that, and frees the
     /// coins of the cluster's stops.
     pub(super) async fn narrowed(
         &self,
@@ -110,7 +116,7 @@ impl Port {
 
     /// Returns whether the bot sees other balances than the exchange has.
     pub(crate) fn changes_balances(&self) -> bool {
-        self.settings.own_balances || !self.stand_in_coins().is_empty()
+        !self.last_desk().own_symbols.is_empty() || !self.stand_in_coins().is_empty()
     }
 
     /// Narrows a balance event. A deposit or a withdrawal of an own coin changes no position, so it has no
@@ -150,10 +156,9 @@ impl Port {
         }
     }
 
-    /// Reads the strategy's positions from the cluster, and returns its own coins. Without
-    /// `--own-balances` it has none.
+    /// Reads the strategy's positions from the cluster, and returns its own coins.
     async fn own_coins(&self, Deadline { retry_deadline, limit }: Deadline) -> Result<OwnCoins, Error> {
-        if !self.settings.own_balances {
+        if self.last_desk().own_symbols.is_empty() {
             return Ok(OwnCoins(BTreeMap::new()));
         }
 
