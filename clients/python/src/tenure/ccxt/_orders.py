@@ -97,7 +97,7 @@ class Orders:
         params = {**request.params, "clientOrderId": order.client_order_id}
         try:
             with self._gates.through(gate):
-                answer: Structure = await self._exchange.call(request.method, *request.arguments, params)
+                answer: Structure = await self._exchange.call(request.method, *request.arguments_for(order), params)
         except Exception as error:
             await self._reports.report(order, **failed_order(error, gate, self._exchange.dialect))
             raise

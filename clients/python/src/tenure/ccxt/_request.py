@@ -41,6 +41,13 @@ class Request:
     arguments: tuple[Any, ...]
     params: Mapping[str, Any]
 
+    def arguments_for(self, order: OrderValue) -> tuple[Any, ...]:
+        """Returns the arguments for the order that was authorised. The cluster can cut a Spot sale to its position."""
+        if "cut" not in order.message.flags:
+            return self.arguments
+        symbol, kind, side, _, price = self.arguments
+        return symbol, kind, side, float(order.quantity), price
+
 
 def decimal_of(number: float | str | Decimal) -> Decimal:
     """Returns a number of ccxt as the exchange has written it. The shortest text of a float keeps 15 digits."""
