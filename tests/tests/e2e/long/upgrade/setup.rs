@@ -20,7 +20,7 @@ fn setup_extends_cluster_of_last_release() {
         folder.apply().await?;
 
         let desk = folder.login("operator/admin.token")?.json(&["config", "show"]).await?;
-        ensure!(desk["configuration"]["strategies"]["trend"]["protect_positions"] == true, "{desk}");
+        ensure!(desk["configuration"]["strategies"]["trend"]["standbys_min"] == 1, "{desk}");
         Ok(())
     });
 }

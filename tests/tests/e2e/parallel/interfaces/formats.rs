@@ -172,6 +172,13 @@ impl Printed {
         self
     }
 
+    /// Removes the revision of a desk, which changes when an upgrade writes the safe values into it.
+    fn forget_revision(&mut self) {
+        if let Some(shown) = self.json.as_object_mut().filter(|shown| shown.contains_key("configuration")) {
+            shown.remove("revision");
+        }
+    }
+
     /// Fails unless the command still prints all of this.
     async fn check(&self, cli: &Cli) -> Result<()> {
         let Self { command, json } = self;
@@ -291,6 +298,7 @@ async fn check_opens(format: &Path, unused: Option<&str>) -> Result<()> {
     check_data(&node, &mut expected).await.context("after a restart of the present build")?;
 
     finish_upgrade(&node).await?;
+    expected.commands.iter_mut().for_each(Printed::forget_revision);
     let node = node.kill().await?.start().await?;
     check_data(&node, &mut expected).await.context("at the newest feature level")?;
     ensure!(read_all(&data, &expected.sealed)? == sealed, "sealed files changed");
@@ -332,7 +340,19 @@ async fn check_day(format: &Path, day: &TradingDay, faketime: OsString) -> Resul
 }
 
 fn read_expected(format: &Path) -> Result<Expected> {
-    Ok(serde_json::from_slice(&std::fs::read(format.join(EXPECTED))?)?)
+    let mut expected: Expected = serde_json::from_slice(&std::fs::read(format.join(EXPECTED))?)?;
+    let desks = expected.commands.iter_mut().filter_map(|printed| printed.json.get_mut("configuration"));
+    desks.for_each(forget_retired_keys);
+    Ok(expected)
+}
+
+/// Removes the keys from a recorded desk that are no longer shown, because they hold for every strategy.
+pub(super) fn forget_retired_keys(desk: &mut Value) {
+    let strategies = desk.get_mut("strategies").and_then(Value::as_object_mut).into_iter().flatten();
+    for settings in strategies.filter_map(|(_, settings)| settings.as_object_mut()) {
+        settings.remove("protect_positions");
+        settings.remove("keep_stops");
+    }
 }
 
 /// Unpacks the data directory of a fixture below `parent`, and returns it.

@@ -86,7 +86,9 @@ pub(crate) fn directory() -> PathBuf {
 /// Restores a fixture on an empty node, and checks its books at once and after a kill. The node has no
 /// exchange, so all that it shows comes from the backup.
 async fn check_restore(fixture: &Path) -> Result<()> {
-    let expected: Books = serde_json::from_slice(&fs::read(fixture.join(EXPECTED))?)?;
+    let mut expected: Books = serde_json::from_slice(&fs::read(fixture.join(EXPECTED))?)?;
+    formats::forget_retired_keys(&mut expected.desk);
+
     let parent = tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?;
     let backup = parent.path().join("backup");
     tar::Archive::new(zstd::Decoder::new(File::open(fixture.join(ARCHIVE))?)?).unpack(&backup)?;
