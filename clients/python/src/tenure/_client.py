@@ -138,13 +138,23 @@ class BaseClient(Generic[OrderT]):
         return self._session.call("ConfigService.Resume", config_pb2.ResumeRequest(subject=_subject(scope), reason=_audit(reason)))
 
     def _engage_kill_switch(
-        self, scope: str = "all", *, reason: str = "", cancel: bool = False, keep_stops: bool = False, flatten: bool = False
+        self,
+        scope: str = "all",
+        *,
+        reason: str = "",
+        cancel: bool = False,
+        keep_stops: bool = False,
+        flatten: bool = False,
+        all_stops: bool = False,
     ) -> Plan[config_pb2.SetKillSwitchResponse]:
         """Refuses new orders in a scope: `all`, `venue:NAME`, `account:NAME`, `strategy:NAME`, `trader:NAME` or `symbol:NAME`.
 
-        With `cancel` the cluster also cancels the open orders, with `keep_stops` except for protective stops. With `flatten` it cancels
-        them and closes the positions at the market; that call goes to one node only. `switches` shows the progress.
+        With `cancel` the cluster also cancels the open orders. Protective stops stay unless `all_stops` is given; `keep_stops` names that
+        default. With `flatten` it cancels the orders and closes the positions at the market; that call goes to one node only. `switches`
+        shows the progress.
         """
+        # A node of 0.6.0 keeps the stops only if it is asked to.
+        keep_stops = keep_stops or not (all_stops or flatten)
         request = config_pb2.SetKillSwitchRequest(
             subject=_subject(scope),
             engaged=True,
@@ -152,6 +162,7 @@ class BaseClient(Generic[OrderT]):
             cancel=cancel and not keep_stops,
             cancel_except_stops=(cancel or flatten) and keep_stops,
             flatten=flatten,
+            all_stops=all_stops,
         )
         return self._call("ConfigService.SetKillSwitch", request)
 

@@ -54,7 +54,13 @@ pub(crate) fn action(
             let subject = trading::subject(args)?;
             let option = args.next_pos();
             let (keep_stops, flatten) = (option == Some("keep_stops"), option == Some("flatten"));
-            TradingAction::KillAndCancel { subject, keep_stops, flatten, audit }
+            TradingAction::KillAndCancel {
+                subject,
+                keep_stops,
+                all_stops: option == Some("all_stops"),
+                flatten,
+                audit,
+            }
         }
         "suspend" => {
             let subject = trading::subject(args)?;

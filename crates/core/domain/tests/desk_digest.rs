@@ -879,6 +879,7 @@ pub(crate) fn no_field_is_forgotten(image: Image) {
             filled: _,
             never_placed: _,
             keeps_stops: _,
+            cancels_all_stops: _,
             kept_stops: _,
             canceled_stops: _,
             flatten: _,

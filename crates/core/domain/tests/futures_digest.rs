@@ -292,6 +292,7 @@ fn each_record_field_counts() {
                     .for_each(|residuals| residuals[0].kind = ResidualKind::Dust)
             },
             |trading| trading.switches.mass_cancels.entry(Subject::All).or_default().keeps_stops = true,
+            |trading| trading.switches.mass_cancels.entry(Subject::All).or_default().cancels_all_stops = true,
             |trading| trading.switches.is_recovering = true,
             |trading| _ = lifted(trading),
             |trading| lifted(trading).cancel = Some(Serial(2)),

@@ -103,6 +103,7 @@ fn control() -> impl Strategy<Value = TradingAction> {
         subjects.clone().prop_map(|subject| TradingAction::KillAndCancel {
             subject,
             keep_stops: true,
+            all_stops: false,
             flatten: false,
             audit: audit()
         }),

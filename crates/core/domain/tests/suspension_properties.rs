@@ -15,19 +15,20 @@ const SCOPE: Subject = Subject::All;
 
 fn command() -> impl Strategy<Value = TradingAction> {
     prop_oneof![
-        3 => select(&Severity::ALL)
-            .prop_map(|severity| TradingAction::Suspend { subject: SCOPE, severity, audit: audit() }),
-        2 => Just(TradingAction::Resume { subject: SCOPE, audit: audit() }),
-        1 => select(&Mode::ALL).prop_map(|mode| TradingAction::SetMode { subject: SCOPE, mode, audit: audit() }),
-        1 => any::<bool>()
-            .prop_map(|engaged| TradingAction::SetKillSwitch { subject: SCOPE, engaged, audit: audit() }),
-        1 => any::<bool>().prop_map(|keep_stops| TradingAction::KillAndCancel {
-            subject: SCOPE,
-            keep_stops,
-            flatten: false,
-            audit: audit()
-        }),
-    ]
+            3 => select(&Severity::ALL)
+                .prop_map(|severity| TradingAction::Suspend { subject: SCOPE, severity, audit: audit() }),
+            2 => Just(TradingAction::Resume { subject: SCOPE, audit: audit() }),
+            1 => select(&Mode::ALL).prop_map(|mode| TradingAction::SetMode { subject: SCOPE, mode, audit: audit() }),
+            1 => any::<bool>()
+                .prop_map(|engaged| TradingAction::SetKillSwitch { subject: SCOPE, engaged, audit: audit() }),
+            1 => any::<bool>().prop_map(|keep_stops| TradingAction::KillAndCancel {
+                subject: SCOPE,
+                keep_stops,
+    all_stops: false,
+                flatten: false,
+                audit: audit()
+            }),
+        ]
 }
 
 /// The controls of the scope. A greater value allows less.

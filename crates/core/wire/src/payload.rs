@@ -36,7 +36,7 @@ use crate::{DecodeError, level, log};
 /// | 6 | `limit_exits`, `long_only`, `keep_stops`, releases after a failure, setting the day, options of orders, OCO lists, quote amounts of fills, fingerprints of requests, futures accounts, amendments, closing orders | 0.4.0 |
 /// | 7 | `protect_positions`, `stop_required`, delayed kill switches, readings of prices, counted rejections, conditions of reported orders, acknowledged lost stops, the state of leases, hand-overs, `price_protect`, expiries of orders, replaced account numbers, adoptions, client order ids of external orders, the role `backup`, issuers of access tokens | 0.5.0 |
 /// | 8 | comparisons, verifications and corrections of the journal, runs, assignments, idempotency keys of adjustments, stand-in stops, suspensions, elections, the role `client`, venues of the kind `ccxt`, reads of direct accounts | 0.6.0 |
-/// | 9 | `long_only = false`, `stop_required = false` | 0.7.0 |
+/// | 9 | `long_only = false`, `stop_required = false`, mass cancels of futures stops | 0.7.0 |
 ///
 /// A released format never changes: new kinds of entries get the next number.
 pub const FORMAT_VERSION: u32 = FeatureLevel::NEWEST.0;
@@ -201,8 +201,14 @@ fn is_trading_of_level_6(action: &TradingAction) -> bool {
     }
 }
 
+/// Returns whether a trading command is of a kind that format 9 has added, or sets one of its fields.
 fn is_trading_of_level_9(action: &TradingAction) -> bool {
-    matches!(action, TradingAction::Configure { draft, .. } if draft.has_opt_outs())
+    match action {
+        TradingAction::Configure { draft, .. } => draft.has_opt_outs(),
+        TradingAction::KillAndCancel { all_stops, .. } => *all_stops,
+        TradingAction::EngageDelayed(switch) => switch.all_stops,
+        _ => false,
+    }
 }
 
 fn is_order_of_level_8(action: &OrderAction) -> bool {

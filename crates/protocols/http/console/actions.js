@@ -19,7 +19,7 @@ const MODES = {
 
 const KILL_EFFECTS = {
   engage: "Open orders stay at the exchange, and can still be filled.",
-  cancel: "The cluster cancels the open orders of gateway accounts; those of direct accounts stay. Positions stay, and on Spot lose their stops.",
+  allStops: "The cluster cancels the open orders of gateway accounts; those of direct accounts stay. Positions stay, and lose their stops.",
   keepStops: "The cluster cancels the open orders of gateway accounts; those of direct accounts stay. Positions stay, with their stops.",
   flatten: "The cluster cancels the open orders of gateway accounts, and then closes their positions with market orders.",
 };
@@ -35,11 +35,11 @@ export function engageKillSwitch() {
     fields: [scopeField(), cancel, keepStops, flatten],
     effect: ({ scope, cancel, keepStops, flatten }) =>
       `Refuses all new orders for ${named(scope)}, until an operator releases the switch. ` +
-      KILL_EFFECTS[flatten ? "flatten" : !cancel ? "engage" : keepStops ? "keepStops" : "cancel"],
+      KILL_EFFECTS[flatten ? "flatten" : !cancel ? "engage" : keepStops ? "keepStops" : "allStops"],
     preview: ({ scope, flatten }) => (flatten ? flattenPlan(scope) : null),
     request: ({ scope, cancel, keepStops, flatten }) => [
       `kill-switches/${segment(scope)}/engage`,
-      { cancel: Boolean(cancel), ...(flatten ? { flatten: true } : cancel && keepStops && { keep_stops: true }) },
+      { cancel: Boolean(cancel), ...(flatten ? { flatten: true } : cancel && (keepStops ? { keep_stops: true } : { all_stops: true })) },
     ],
     done: ({ scope, changed, stage, warning }) =>
       [

@@ -66,7 +66,9 @@ pub(crate) async fn kill_switches(State(config): State<Config>) -> Result<List<K
 pub(crate) async fn engage(
     State(config): State<Config>,
     Name(scope): Name,
-    OptionalBody(Engage { cancel, keep_stops, flatten, actor, reason, request_id }): OptionalBody<Engage>,
+    OptionalBody(Engage { cancel, keep_stops, all_stops, flatten, actor, reason, request_id }): OptionalBody<
+        Engage,
+    >,
 ) -> Result<Reply<SwitchedKillSwitch>, Refusal> {
     // In gRPC this field starts a mass cancel by itself. In JSON `keep_stops` only qualifies one.
     let cancel_except_stops = (cancel || flatten) && keep_stops;
@@ -75,6 +77,7 @@ pub(crate) async fn engage(
         cancel,
         cancel_except_stops,
         flatten,
+        all_stops,
         ..Default::default()
     };
     set_kill_switch(&config, &scope, request, ChangeReason { actor, reason, request_id }).await

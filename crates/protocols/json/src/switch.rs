@@ -306,6 +306,12 @@ impl SwitchedKillSwitch {
             );
         }
 
+        if request.all_stops && mass_cancel.as_ref().is_some_and(|progress| progress.stops_kept > 0) {
+            warning = "the stops of futures positions stay until `tenure upgrade finish`; \
+                       cancel each with `tenure order cancel ID --force`"
+                .into();
+        }
+
         let mass_cancel = mass_cancel.map(MassCancel::from);
         Self { scope: scope.to_string(), engaged: request.engaged, changed, warning, mass_cancel }
     }
@@ -352,12 +358,14 @@ pub struct SetMode {
 #[derive(Default, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct Engage {
-    /// Also cancels the open orders of the scope.
+    /// Also cancels the open orders of the scope, except for protective stops.
     pub cancel: bool,
-    /// Only with `cancel`: protective stops stay.
+    /// Names the default: protective stops stay.
     pub keep_stops: bool,
+    /// Only with `cancel`: the protective stops are canceled too.
+    pub all_stops: bool,
     /// Cancels the open orders, and then closes the positions of the scope with market orders. Not with
-    /// `keep_stops`.
+    /// `keep_stops` or `all_stops`.
     pub flatten: bool,
     pub actor: String,
     pub reason: String,

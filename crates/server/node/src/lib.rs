@@ -37,6 +37,7 @@ mod samples;
 pub mod security;
 mod self_checks;
 mod servers;
+pub mod service_secrets;
 mod systemd;
 mod this_node;
 mod threads;

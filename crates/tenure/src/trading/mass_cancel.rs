@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::warn;
-use cli_common::requests::show_desk;
 use tenure_client::Client;
 use tenure_json::switch::{KillSwitch, MassCancel};
 use tokio::time::{Instant, sleep, timeout};
@@ -35,23 +34,12 @@ const COUNT_WITHIN: Duration = Duration::from_secs(2);
 /// Returns a sentence about the protective stops that a mass cancel in a scope would cancel; an empty one if
 /// there are none.
 pub(super) async fn stops_at_stake(client: &Client, Scope(subject): &Scope) -> String {
-    // The stops of a futures account stay in any case.
-    let count = async {
-        let accounts = show_desk(client).await?.configuration.unwrap_or_default().accounts;
-        let is_futures =
-            |name: &str| accounts.iter().any(|account| account.id == name && account.futures.is_some());
-        count_protective_stops(client, Default::default(), |order| {
-            is_in_scope(subject, order) && !is_futures(&order.account)
-        })
-        .await
-    };
-
+    let count = count_protective_stops(client, Default::default(), |order| is_in_scope(subject, order));
     match timeout(COUNT_WITHIN, count).await {
         Ok(Ok(0)) => String::new(),
-        Ok(Ok(count)) => format!(" That cancels {count} protective stops; --keep-stops leaves them."),
-        _ => {
-            " That cancels protective stops too, which could not be counted; --keep-stops leaves them.".into()
-        }
+        Ok(Ok(count)) => format!(" That cancels {count} protective stops; without --all-stops they stay."),
+        _ => " That cancels protective stops too, which could not be counted; without --all-stops they stay."
+            .into(),
     }
 }
 
@@ -186,7 +174,7 @@ fn all_canceled(MassCancel { not_canceled, not_canceled_orders, .. }: &MassCance
         Exit::Refused,
         "ACCOUNT_MODE",
         message,
-        "let their bots cancel them, or do it at the exchange; unless they are behind a bridge, `tenure venue cancel-all --break-glass --keep-stops` can do it",
+        "let their bots cancel them, or do it at the exchange; unless they are behind a bridge, `tenure venue cancel-all --break-glass` can do it",
     ))
 }
 
@@ -198,7 +186,7 @@ pub(super) fn counts(progress: &MassCancel) -> String {
         (progress.not_canceled, "of direct accounts not canceled"),
         (progress.stops_canceled, "protective stops among them"),
         (progress.stops_kept, "protective stops kept"),
-        (progress.stops_unguarded, "of them can still be canceled by their bots (add --keep-stops)"),
+        (progress.stops_unguarded, "of them can still be canceled by their bots"),
     ];
     let counts =
         [(progress.canceled, "canceled"), (progress.filled, "filled"), (progress.unknown, "unknown")]

@@ -37,13 +37,17 @@ pub enum KillSwitchCommand {
     Engage {
         #[command(flatten)]
         scope: ScopeArgument,
-        /// Also cancel the open orders of the scope, and wait until they are closed. Exit code 7 if some are
-        /// still open or unknown after a minute without progress, 8 if orders of direct accounts stay open.
+        /// Also cancel the open orders of the scope except for protective stops, and wait until they are
+        /// closed. Exit code 7 if some are still open or unknown after a minute without progress, 8 if orders
+        /// of direct accounts stay open.
         #[arg(long)]
         cancel: bool,
-        /// Leave the stop orders that protect positions. On futures accounts reducing stops always stay.
+        /// Leave the stop orders that protect positions. This is the default.
         #[arg(long, requires = "cancel", conflicts_with = "flatten")]
         keep_stops: bool,
+        /// Also cancel the stop orders that protect positions, on Spot and on futures.
+        #[arg(long, requires = "cancel", conflicts_with_all = ["flatten", "keep_stops"])]
+        all_stops: bool,
         /// Cancel as --cancel does, then close the positions of the scope with market orders, and wait for
         /// that. Exit code 8 if a residual position remains. Not for a trader's scope.
         #[arg(long)]
@@ -157,13 +161,14 @@ pub async fn kill_switch(client: &Client, command: KillSwitchCommand, format: Fo
             };
             (scope, request)
         }
-        KillSwitchCommand::Engage { scope, cancel, keep_stops, why, .. } => {
-            let question = question_to_engage(client, &scope.scope, cancel, keep_stops, why.yes).await;
+        KillSwitchCommand::Engage { scope, cancel, all_stops, why, .. } => {
+            let question = question_to_engage(client, &scope.scope, cancel, all_stops, why.yes).await;
             let request = v1::SetKillSwitchRequest {
                 engaged: true,
-                // A node of 0.3.0 would ignore the wish to keep stops, so it must not hear of a cancel then.
-                cancel: cancel && !keep_stops,
-                cancel_except_stops: keep_stops,
+                // A node of 0.6.0 would take a plain `cancel` for the stops on Spot too.
+                cancel: all_stops,
+                cancel_except_stops: cancel && !all_stops,
+                all_stops,
                 reason: Some(confirmed(client, why, &question).await?),
                 ..Default::default()
             };
@@ -200,13 +205,13 @@ async fn question_to_engage(
     client: &Client,
     scope: &Scope,
     cancel: bool,
-    keep_stops: bool,
+    all_stops: bool,
     is_confirmed: bool,
 ) -> String {
     if !cancel {
         return format!("Stop all new orders ({scope})? Cancels still work, unless the mode is halted.");
     }
-    if keep_stops {
+    if !all_stops {
         return format!("Stop all new orders, and cancel the open ones except protective stops ({scope})?");
     }
 

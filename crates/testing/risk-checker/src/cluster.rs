@@ -381,12 +381,14 @@ fn trading_action(event: &Event, model: &Model) -> TradingAction {
         Event::MassCancel { scope, keep_stops } => TradingAction::KillAndCancel {
             subject: NAMES.subject(scope),
             keep_stops,
+            all_stops: false,
             flatten: false,
             audit: audit(),
         },
         Event::Flatten => TradingAction::KillAndCancel {
             subject: Subject::All,
             keep_stops: false,
+            all_stops: false,
             flatten: true,
             audit: audit(),
         },

@@ -58,7 +58,8 @@ pub trait Exchange: Queries + Relay {
 
     /// Cancels an order and places a new one in its stead (cancel-replace). The two orders are never open
     /// together: if the cancel fails, the new order is not sent. An adapter that needs two requests runs the
-    /// gate before each.
+    /// gate before each. It places a reducing stop first where it can, and then keeps the old stop if that
+    /// fails.
     fn replace<'a>(
         &'a self,
         canceled: &'a OrderRef,

@@ -23,8 +23,8 @@ pub(super) const RUNBOOKS: &[Runbook] = &[
         steps: &[
             "Start nodes with `systemctl start tenure` until a majority runs, or repair the network between \
              them. Nothing is lost then.",
-            "If that takes long, stop the bots, and run `tenure venue cancel-all --break-glass \
-             --keep-stops` on a node's machine. It cancels the open orders without the cluster, and leaves \
+            "If that takes long, stop the bots, and run `tenure venue cancel-all --break-glass` \
+             on a node's machine. It cancels the open orders without the cluster, and leaves \
              the stops.",
             "Only if two machines will never come back, run `tenure recover` on the survivor. If all \
              three are lost, install new nodes and run `tenure backup restore DIR`.",

@@ -12,6 +12,7 @@ use crate::trading::balance::BalanceEntry;
 use crate::trading::command::{TradingAction, TradingAnswer};
 use crate::trading::journal::Kind;
 use crate::trading::lease_loss::GrantEnd;
+use crate::trading::mass_cancel::StopChoice;
 use crate::trading::{SwitchResult, Trading};
 use crate::{AccountId, Answer, Audit, FeatureLevel, Key, Refusal, level};
 
@@ -110,8 +111,8 @@ fn dispatch_trading(desk: &mut DeskMut<'_>, action: TradingAction) -> Result<Tra
         TradingAction::SetKillSwitch { subject, engaged, audit } => {
             controls::set_kill_switch(desk, subject, engaged, *audit)?
         }
-        TradingAction::KillAndCancel { subject, keep_stops, flatten, audit } => {
-            controls::kill_and_cancel(desk, subject, keep_stops, flatten, *audit)?
+        TradingAction::KillAndCancel { subject, keep_stops, all_stops, flatten, audit } => {
+            controls::kill_and_cancel(desk, subject, StopChoice::of(keep_stops, all_stops), flatten, *audit)?
         }
         TradingAction::AdvanceMassCancel { subject, stage, audit } => {
             kill_switch::advance_mass_cancel(desk, &subject, stage, *audit)?

@@ -43,8 +43,10 @@ pub enum TradingAction {
     /// Engages a kill switch, and has the leader cancel the open orders of its scope.
     KillAndCancel {
         subject: Subject,
-        /// Whether protective stops stay.
+        /// Whether protective stops stay. Those of futures accounts stay anyway, unless `all_stops` is set.
         keep_stops: bool,
+        /// Whether the protective stops of futures accounts are canceled too. Never with `keep_stops`.
+        all_stops: bool,
         /// Whether the positions of the scope are closed after the cancels. That overrides `keep_stops`.
         flatten: bool,
         audit: Box<Audit>,

@@ -19,6 +19,8 @@ pub struct DelayedSwitch {
     pub cancel: bool,
     /// Whether protective stops stay then.
     pub keep_stops: bool,
+    /// Whether the protective stops of futures accounts are canceled too.
+    pub all_stops: bool,
     /// Last serial that the node had applied when it got the request.
     pub seen: Serial,
     /// Id and fingerprint of the client's request. If that has run at another node, this command does

@@ -5,8 +5,8 @@
 //! ```
 //!
 //! The leader logs the stages. A mass cancel is never `canceled` while it has an open order, and it ends with
-//! the release of the kill switch. The operator can keep protective stops. Those of futures accounts always
-//! stay, until a [`Flatten`] has closed their positions. On Spot a flatten cancels each right before its
+//! the release of the kill switch. Protective stops stay, unless the operator asks for them too. On futures a
+//! [`Flatten`] keeps them until it has closed their positions, and on Spot it cancels each right before its
 //! sale.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,6 +16,7 @@ use crate::digest::Hasher;
 use crate::orders::id::OrderId;
 use crate::orders::status::Status;
 use crate::trading::flatten::Flatten;
+use crate::trading::venue::Market;
 use crate::words::words;
 
 /// A *mass cancel* cancels all open orders in the scope of a kill switch, or of a strategy that has lost its
@@ -34,6 +35,8 @@ pub struct MassCancel {
     /// Whether the latest command keeps the protective stops of spot accounts. Never set below feature
     /// level 7.
     pub keeps_stops: bool,
+    /// Whether the latest command cancels the protective stops of futures accounts too.
+    pub cancels_all_stops: bool,
     /// The *kept stops*: protective stops that the mass cancel leaves at the venue, as long as they fit their
     /// positions. The stop leg of an OCO list keeps the whole list.
     pub kept_stops: BTreeSet<OrderId>,
@@ -41,6 +44,35 @@ pub struct MassCancel {
     pub canceled_stops: u64,
     /// Set if the kill switch also closes positions.
     pub flatten: Option<Flatten>,
+}
+
+/// The protective stops that a mass cancel takes along.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum StopChoice {
+    Keep,
+    /// All that a command can ask for below feature level 9.
+    CancelOnSpot,
+    CancelAll,
+}
+
+impl StopChoice {
+    /// Returns the choice that two flags of a command or a record stand for.
+    pub(crate) fn of(keep_stops: bool, all_stops: bool) -> Self {
+        match (keep_stops, all_stops) {
+            (true, _) => Self::Keep,
+            (false, false) => Self::CancelOnSpot,
+            (false, true) => Self::CancelAll,
+        }
+    }
+
+    /// Returns whether the protective stops on a market are canceled.
+    pub(crate) fn cancels_on(self, market: Market) -> bool {
+        match self {
+            Self::Keep => false,
+            Self::CancelOnSpot => market == Market::Spot,
+            Self::CancelAll => true,
+        }
+    }
 }
 
 /// Stage of a mass cancel, in the order in which they are reached.
@@ -65,6 +97,11 @@ impl MassCancel {
     pub fn is_finished(&self) -> bool {
         self.stage == Stage::Canceled
             && self.flatten.as_ref().is_none_or(|flatten| flatten.pending.is_empty())
+    }
+
+    /// Returns whether the latest command cancels the protective stops on a market.
+    pub(crate) fn cancels_stops_on(&self, market: Market) -> bool {
+        StopChoice::of(self.keeps_stops, self.cancels_all_stops).cancels_on(market)
     }
 
     /// Returns whether an order is among those that are left to cancel.
@@ -137,6 +174,7 @@ impl MassCancel {
             filled,
             never_placed,
             keeps_stops,
+            cancels_all_stops,
             kept_stops,
             canceled_stops,
             flatten,
@@ -158,6 +196,9 @@ impl MassCancel {
         }
         if *keeps_stops {
             hasher.bytes(b"keeps stops");
+        }
+        if *cancels_all_stops {
+            hasher.bytes(b"cancels all stops");
         }
         if let Some(flatten) = flatten {
             flatten.feed(hasher);

@@ -156,11 +156,10 @@ impl Switches {
     /// Returns whether a new protective stop may pass a kill switch. After a restore the positions in the log
     /// can be wrong.
     pub fn admits_stops(&self, subject: &Subject, market: Market) -> bool {
-        // A switch that cancels nothing admits stops. One that cancels admits them only if it leaves stops:
-        // because the operator has asked for that, or on futures. A flatten admits none.
-        let admits = |mass_cancel: &MassCancel| {
-            mass_cancel.flatten.is_none() && (mass_cancel.keeps_stops || market == Market::Linear)
-        };
+        // A switch that cancels nothing admits stops. One that cancels admits them only if it leaves the
+        // stops on their market. A flatten admits none.
+        let admits =
+            |mass_cancel: &MassCancel| mass_cancel.flatten.is_none() && !mass_cancel.cancels_stops_on(market);
         !self.is_recovering && self.mass_cancels.get(subject).is_none_or(admits)
     }
 

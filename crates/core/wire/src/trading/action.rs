@@ -82,9 +82,10 @@ pub(crate) fn trading_kind(action: &TradingAction) -> kind::Action {
                 term: *term,
             })
         }
-        TradingAction::KillAndCancel { subject, keep_stops, flatten, audit } => {
+        TradingAction::KillAndCancel { subject, keep_stops, all_stops, flatten, audit } => {
             kind::Action::KillAndCancel(log::KillAndCancel {
                 keep_stops: *keep_stops,
+                all_stops: *all_stops,
                 flatten: *flatten,
                 subject: Some(subject.into()),
                 audit: Some((&**audit).into()),

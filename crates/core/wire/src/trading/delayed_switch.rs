@@ -18,13 +18,14 @@ use crate::{DecodeError, log};
 
 impl From<&DelayedSwitch> for log::DelayedSwitch {
     fn from(switch: &DelayedSwitch) -> Self {
-        let DelayedSwitch { subject, cancel, keep_stops, seen, request, audit } = switch;
+        let DelayedSwitch { subject, cancel, keep_stops, all_stops, seen, request, audit } = switch;
         let (id, fingerprint) = request.unzip();
         Self {
             subject: Some(subject.into()),
             audit: Some((&**audit).into()),
             cancel: *cancel,
             keep_stops: *keep_stops,
+            all_stops: *all_stops,
             seen: seen.0,
             request_id: id.map(|id| Bytes::copy_from_slice(&id)).unwrap_or_default(),
             fingerprint: fingerprint_to_wire(fingerprint),
@@ -36,7 +37,16 @@ impl TryFrom<log::DelayedSwitch> for DelayedSwitch {
     type Error = DecodeError;
 
     fn try_from(switch: log::DelayedSwitch) -> Result<Self, DecodeError> {
-        let log::DelayedSwitch { subject, audit, cancel, keep_stops, seen, request_id, fingerprint } = switch;
+        let log::DelayedSwitch {
+            subject,
+            audit,
+            cancel,
+            keep_stops,
+            all_stops,
+            seen,
+            request_id,
+            fingerprint,
+        } = switch;
 
         // The id and the fingerprint of the client's request come together or not at all.
         let request = match fingerprint_of(fingerprint) {
@@ -47,6 +57,7 @@ impl TryFrom<log::DelayedSwitch> for DelayedSwitch {
             subject: subject_of("DelayedSwitch.subject", subject)?,
             cancel,
             keep_stops,
+            all_stops,
             seen: Serial(seen),
             request,
             audit: audit_of("DelayedSwitch.audit", audit)?,

@@ -24,6 +24,7 @@ pub(crate) fn beginning_of(message: log::KillAndCancel) -> Result<TradingAction,
     Ok(TradingAction::KillAndCancel {
         subject: subject_of("KillAndCancel.subject", message.subject)?,
         keep_stops: message.keep_stops,
+        all_stops: message.all_stops,
         flatten: message.flatten,
         audit: audit_of("KillAndCancel.audit", message.audit)?,
     })
@@ -41,7 +42,8 @@ pub(crate) fn advance_of(message: log::AdvanceMassCancel) -> Result<TradingActio
 stored_map! {
     Subject => MassCancel as log::MassCancelRow {
         subject => {
-            stage, open, canceled, filled, never_placed, keeps_stops, kept_stops, canceled_stops, flatten
+            stage, open, canceled, filled, never_placed, keeps_stops, cancels_all_stops, kept_stops,
+            canceled_stops, flatten
         }
     }
     AccountId => BTreeSet<OrderId> as row::OpenOrders { account => orders }

@@ -34,6 +34,7 @@ fn kill(keep_stops: bool) -> Action {
     Action::Trading(Box::new(TradingAction::KillAndCancel {
         subject: Subject::All,
         keep_stops,
+        all_stops: false,
         audit: audit(),
         flatten: false,
     }))
@@ -61,6 +62,7 @@ fn new_fields_need_level_6() {
         Action::Trading(Box::new(TradingAction::KillAndCancel {
             subject: Subject::All,
             keep_stops: false,
+            all_stops: false,
             flatten: true,
             audit: audit(),
         })),

@@ -222,7 +222,7 @@ fn cancel_except_stops(state: &State, account: &AccountId, first: OrderId) -> St
     if open.any(|order| cancels::needed_stop(state, order).is_some_and(would_be_lost)) {
         return cancels::forced(first);
     }
-    format!("tenure kill-switch engage --scope account:{account} --cancel --keep-stops")
+    format!("tenure kill-switch engage --scope account:{account} --cancel")
 }
 
 /// Returns a line for each position that belongs to no strategy.

@@ -98,11 +98,21 @@ impl Config {
 /// Returns the form in which a kill switch waits for a quorum. `seen` is the last serial that this node had
 /// applied when it got the request, so that the log can recognise a later release.
 fn delayed(set: TradingAction, seen: Serial, request: Option<ClientRequest>) -> TradingAction {
-    let (subject, cancel, keep_stops, audit) = match set {
-        TradingAction::KillAndCancel { subject, keep_stops, audit, .. } => (subject, true, keep_stops, audit),
-        TradingAction::SetKillSwitch { subject, audit, .. } => (subject, false, false, audit),
+    let (subject, cancel, keep_stops, all_stops, audit) = match set {
+        TradingAction::KillAndCancel { subject, keep_stops, all_stops, audit, .. } => {
+            (subject, true, keep_stops, all_stops, audit)
+        }
+        TradingAction::SetKillSwitch { subject, audit, .. } => (subject, false, false, false, audit),
         other => return other,
     };
     let request = request.map(|request| (request.id, request.fingerprint));
-    TradingAction::EngageDelayed(DelayedSwitch { subject, cancel, keep_stops, seen, request, audit })
+    TradingAction::EngageDelayed(DelayedSwitch {
+        subject,
+        cancel,
+        keep_stops,
+        all_stops,
+        seen,
+        request,
+        audit,
+    })
 }

@@ -18,6 +18,7 @@ pub(super) fn progress(state: &State, subject: &Subject) -> Option<v1::MassCance
         filled,
         never_placed,
         keeps_stops: _,
+        cancels_all_stops: _,
         ref kept_stops,
         canceled_stops,
         ref flatten,

@@ -219,13 +219,20 @@ impl ConfigService for Config {
             reason,
             request_id: _,
             cancel,
-            cancel_except_stops: keep_stops,
+            cancel_except_stops,
             flatten,
+            all_stops,
         } = request.into_inner();
         let subject = switch::subject(subject)?;
 
+        if all_stops && (!cancel || cancel_except_stops || flatten) {
+            return Err(Reason::Invalid.status(
+                "all_stops: needs cancel, and can neither keep stops nor flatten; the kill switch is NOT engaged",
+            ));
+        }
+
         // To keep stops and to flatten are both kinds of mass cancel.
-        let cancel = cancel || keep_stops || flatten;
+        let cancel = cancel || cancel_except_stops || flatten;
         if cancel && !engaged {
             let field = if flatten { "flatten" } else { "cancel" };
             return Err(
@@ -238,7 +245,7 @@ impl ConfigService for Config {
         // offset the closed one.
         let mut overshoots = String::new();
         if flatten {
-            flatten::check(&self.replica.local(), &subject, keep_stops)?;
+            flatten::check(&self.replica.local(), &subject, cancel_except_stops)?;
             overshoots = flatten::overshoots(&self.replica.local(), &subject).join("; ");
         }
 
@@ -248,10 +255,12 @@ impl ConfigService for Config {
 
         // An unfinished upgrade must not keep trading from being stopped. Below the level of its mass cancel,
         // the switch is engaged without one.
-        let level_needed = if keep_stops { level::RISK_RULES } else { level::MASS_CANCELS };
-        let cancels = cancel && self.replica.local().level() >= level_needed;
+        let level = self.replica.local().level();
+        let keep_stops = !all_stops && !flatten;
+        let cancels = cancel && level >= if keep_stops { level::RISK_RULES } else { level::MASS_CANCELS };
         let set = if cancels {
-            TradingAction::KillAndCancel { subject: subject.clone(), keep_stops, flatten, audit }
+            let all_stops = all_stops && level >= level::ALL_STOPS;
+            TradingAction::KillAndCancel { subject: subject.clone(), keep_stops, all_stops, flatten, audit }
         } else {
             TradingAction::SetKillSwitch { subject: subject.clone(), engaged, audit }
         };

@@ -174,7 +174,7 @@ fn plain_kill_switch(state: &State, subject: &Subject, flatten: bool, audit: Box
     let subject = subject.clone();
 
     if flatten || (!has_mass_cancel && state.level() >= level::RISK_RULES) {
-        TradingAction::KillAndCancel { subject, keep_stops: !flatten, flatten, audit }
+        TradingAction::KillAndCancel { subject, keep_stops: !flatten, all_stops: false, flatten, audit }
     } else {
         TradingAction::SetKillSwitch { subject, engaged: true, audit }
     }

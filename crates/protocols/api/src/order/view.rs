@@ -44,7 +44,7 @@ const RESTORED: &str = "restored";
 /// Flag of an external order that an operator has given to a strategy.
 const ADOPTED: &str = "adopted";
 
-/// Flag of a stop of a gateway account that covers its strategy's position.
+/// Flag of a stop that covers its strategy's position.
 const PROTECTIVE_STOP: &str = "protective_stop";
 
 /// Flag of a futures order to which the cluster has added `reduce_only`.
@@ -236,7 +236,6 @@ impl View<'_> {
 
         let omits_fills = evidence.fills.len() > fills_max || evidence.fills.overflow.is_some();
         let is_protective = self.state.level() >= level::RISK_RULES
-            && self.state.desk().is_gateway_order(order)
             && protection::is_protective_stop(self.state.desk(), order);
 
         let further = [

@@ -124,7 +124,7 @@ impl Case {
 
         next.contains(&format!("order cancel {stop} "))
             || (next.contains("order cancel --all") && next.contains("--symbol BTCUSDT"))
-            || (next.contains("--cancel") && !(next.contains("--keep-stops") && is_kept))
+            || (next.contains("--cancel") && (next.contains("--all-stops") || !is_kept))
             || (next.contains("--flatten") && self.adjusted_by == Some("-1"))
     }
 }

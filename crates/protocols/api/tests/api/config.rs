@@ -265,6 +265,7 @@ async fn repeated_switch_runs_once() {
             reason: reason(),
             request_id,
             cancel_except_stops: false,
+            all_stops: false,
             flatten: false,
         })
     };

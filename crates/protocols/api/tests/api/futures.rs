@@ -174,10 +174,9 @@ async fn apply_warns_of_countdown_and_missing_mode() {
     );
 }
 
-/// A futures stop stays in either case, but without the flag its bot can still cancel it.
 #[tokio::test]
-async fn mass_cancel_counts_unguarded_stops() {
-    for (cancel_except_stops, unguarded) in [(false, 1), (true, 0)] {
+async fn only_all_stops_cancels_stops() {
+    for (all_stops, kept_and_canceled) in [(false, (1, 0)), (true, (0, 1))] {
         let fixture = Fixture::hedged().await;
         fixture.traded(fixture.entry("long", Long)).await;
         fixture.rest_long_stop("mm").await;
@@ -185,13 +184,14 @@ async fn mass_cancel_counts_unguarded_stops() {
         let request = v1::SetKillSwitchRequest {
             subject: Some("all".parse::<wire::switch::Scope>().unwrap().0),
             engaged: true,
-            cancel: !cancel_except_stops,
-            cancel_except_stops,
+            cancel: true,
+            all_stops,
             ..Default::default()
         };
         let engaged = fixture.config().set_kill_switch(Request::new(request)).await.unwrap().into_inner();
         let progress = engaged.mass_cancel.unwrap();
-        assert_eq!((progress.stops_kept, progress.stops_unguarded), (1, unguarded));
+        assert_eq!((progress.stops_kept, progress.stops_canceled), kept_and_canceled);
+        assert_eq!(progress.stops_unguarded, 0, "its bot cannot cancel a kept stop");
     }
 }
 

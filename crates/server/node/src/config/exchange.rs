@@ -7,6 +7,7 @@
 //! one. `exchanges.rs` uses them when the node starts, and at each SIGHUP.
 
 use std::collections::BTreeMap;
+use std::fmt;
 use std::net::IpAddr;
 use std::path::PathBuf;
 
@@ -17,7 +18,7 @@ use venue::{Adapter, Endpoint, Endpoints};
 const EVENTS_URL: &str = "events_url";
 
 /// Environment variable in which systemd names the directory of a service's credentials.
-const CREDENTIALS_DIRECTORY: &str = "CREDENTIALS_DIRECTORY";
+pub(crate) const CREDENTIALS_DIRECTORY: &str = "CREDENTIALS_DIRECTORY";
 
 /// The tables `[venues.NAME]` of a config file.
 pub type Venues = BTreeMap<String, Venue>;
@@ -70,6 +71,19 @@ pub enum Secret {
     Credential(String),
     /// Name of an environment variable.
     Env(String),
+    /// A secret that a command has fetched from the node's service. No config file can name it.
+    #[serde(skip)]
+    Fetched(Fetched),
+}
+
+/// The content of a secret. It is never printed.
+#[derive(Clone, PartialEq, Eq)]
+pub struct Fetched(pub(crate) String);
+
+impl fmt::Debug for Fetched {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("..")
+    }
 }
 
 /// Returns the text of an error in the config file. It never quotes a line that may have a secret in place of
@@ -117,6 +131,7 @@ impl Secret {
                 )),
             },
             Self::Env(name) => std::env::var(name).map_err(|_| format!("${name} is not set")),
+            Self::Fetched(Fetched(content)) => Ok(content.clone()),
         }
     }
 }

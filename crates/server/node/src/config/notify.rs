@@ -51,6 +51,7 @@ impl Receiver {
         let location = match &self.url {
             Secret::File(path) => path.to_string_lossy(),
             Secret::Credential(name) | Secret::Env(name) => name.into(),
+            Secret::Fetched(_) => "".into(),
         };
         if location.contains("://") {
             return Err("url has the URL itself; write that into a file, and name the file here".into());

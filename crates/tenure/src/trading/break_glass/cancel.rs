@@ -2,9 +2,9 @@
 //! config file, without a cluster.
 //!
 //! It knows them by the cluster's tag in their client order ids, so orders that were placed by hand, or by
-//! another cluster, stay. So do the stops that protect a futures position, unless the operator asks for them
-//! too, and with `--keep-stops` all stops on Spot. It writes nothing: the cluster finds the cancels when it
-//! reconciles. It sends no more once an exchange demands a pause.
+//! another cluster, stay. So do the stops that may protect a position, unless the operator asks for them too.
+//! It writes nothing: the cluster finds the cancels when it reconciles. It sends no more once an exchange
+//! demands a pause.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
@@ -34,7 +34,7 @@ const ROUNDS: usize = 3;
 #[derive(clap::Args, Debug)]
 pub struct CancelAll {
     /// Confirms that the cluster is bypassed. While it has a quorum, use
-    /// `tenure kill-switch engage --cancel --keep-stops`.
+    /// `tenure kill-switch engage --cancel`.
     #[arg(long, required = true)]
     break_glass: bool,
     #[command(flatten)]
@@ -43,11 +43,10 @@ pub struct CancelAll {
     /// data directory, or else the only one among the open orders.
     #[arg(long, value_parser = |text: &str| Tag::parse(text).ok_or("must be four characters, a to z and 0 to 9"))]
     tag: Option<Tag>,
-    /// Leave all stops on Spot accounts, with the other legs of their lists. Without it, Spot positions lose
-    /// their stops.
+    /// Leave the stops that may protect a position, with the other legs of their lists. This is the default.
     #[arg(long, conflicts_with = "all_stops")]
     keep_stops: bool,
-    /// Also cancel the stops that protect a futures position.
+    /// Also cancel the stops that protect positions, on Spot and on futures.
     #[arg(long)]
     all_stops: bool,
     #[command(flatten)]
@@ -71,12 +70,11 @@ struct Canceled {
 }
 
 pub async fn run(command: CancelAll, format: Format) -> Result<()> {
-    let CancelAll { file, tag, keep_stops, all_stops, why, break_glass: _ } = command;
+    let CancelAll { file, tag, all_stops, why, keep_stops: _, break_glass: _ } = command;
     let (config, accounts) = file.open()?;
-    let keeps_stops =
-        |exchange: &dyn Exchange| if exchange.market() == Market::Spot { keep_stops } else { !all_stops };
+    let keeps_stops = !all_stops;
 
-    let question = if accounts.values().all(|exchange| keeps_stops(&**exchange)) {
+    let question = if keeps_stops {
         "Cancel the cluster's orders at the exchange, except for stops, without the cluster?"
     } else {
         "Cancel the cluster's orders at the exchange, also stops that protect positions, without the cluster?"
@@ -88,15 +86,15 @@ pub async fn run(command: CancelAll, format: Format) -> Result<()> {
     let tag = tag.or_else(|| Some(Tag::of(u128::from_be_bytes(identity()?.cluster_id))));
     let results = join_all(accounts.iter().map(async |(id, exchange)| {
         let mut result = Canceled { account: id.to_string(), ..Canceled::default() };
-        let outcome = cancel_all(&**exchange, tag, keeps_stops(&**exchange), &mut result).await;
+        let outcome = cancel_all(&**exchange, tag, keeps_stops, &mut result).await;
         result.error = outcome.err().map(|error| error.to_string());
         result
     }))
     .await;
 
     format.many(&results, table)?;
-    for (Canceled { account, stops_canceled, .. }, exchange) in results.iter().zip(accounts.values()) {
-        if *stops_canceled > 0 && !keeps_stops(&**exchange) {
+    for Canceled { account, stops_canceled, .. } in &results {
+        if *stops_canceled > 0 && all_stops {
             warn(format!(
                 "stops canceled on account {account}: {stops_canceled}; its positions may be unprotected, see: tenure venue show --break-glass"
             ));

@@ -46,10 +46,11 @@ struct Open {
 impl NodeFile {
     /// Returns the file with the chosen accounts. Fails if there is none.
     fn open(self) -> Result<(Config, Accounts)> {
-        let config = Config::load(&self.config).map_err(|error| {
+        let mut config = Config::load(&self.config).map_err(|error| {
             let message = format!("{:#}", anyhow::Error::from(error));
             Failure::new(Exit::Error, "ERROR", message, "pass a node's valid config file with --config FILE")
         })?;
+        node::service_secrets::locate(&mut config, &self.config);
         let mut accounts = Exchanges::open(&config)?.accounts();
         accounts.retain(|id, _| self.account.as_ref().is_none_or(|wanted| wanted == id));
 

@@ -45,9 +45,13 @@ pub enum Order {
         /// Order id, or its client order id at the venue.
         #[arg(required_unless_present = "all")]
         id: Option<OrderName>,
-        /// Cancel every open order of the strategy. Orders placed by hand at the exchange stay.
+        /// Cancel the open orders of the strategy. Protective stops stay, and so do orders placed by hand at
+        /// the exchange.
         #[arg(long, conflicts_with = "id", requires = "strategy")]
         all: bool,
+        /// With --all: also cancel the stop orders that protect positions.
+        #[arg(long, requires = "all", conflicts_with = "id")]
+        all_stops: bool,
         /// With --all: the strategy.
         #[arg(long, requires = "all")]
         strategy: Option<String>,

@@ -51,20 +51,32 @@ pub(super) async fn by_force(client: &Client, id: OrderName, why: Why, format: F
     Ok(format.one(&Canceled::from(reply), table::canceled)?)
 }
 
-/// Authorises a cancel for each open order of the strategy.
+/// Authorises a cancel for each open order of the strategy. Protective stops stay with the other legs of
+/// their lists, unless `all_stops` is set.
 ///
 /// The exchange's own "cancel all" is not used: it would also cancel orders that people placed by hand.
-pub(super) async fn all(client: &Client, filter: Filter, authority: Authority, format: Format) -> Result<()> {
+pub(super) async fn all(
+    client: &Client,
+    filter: Filter,
+    all_stops: bool,
+    authority: Authority,
+    format: Format,
+) -> Result<()> {
     let statuses = CANCELABLE.map(i32::from).into();
     let request = v1::ListOrdersRequest { statuses, ..read::request(filter, None, None) };
     if let Ok(stops @ 1..) = count_protective_stops(client, request.clone(), |_| true).await {
-        warn(format!(
-            "this includes {stops} protective stops: each cancel that passes leaves a position unprotected"
-        ));
+        warn(if all_stops {
+            format!(
+                "this includes {stops} protective stops: each cancel that passes leaves a position unprotected"
+            )
+        } else {
+            format!("{stops} protective stops stay; --all-stops cancels them too")
+        });
     }
 
     let mut canceled = Vec::new();
-    let result = cancel_each(client, request, &authority, &mut canceled).await;
+    let is_canceled = |order: &v1::Order| all_stops || !is_protective_stop(order);
+    let result = cancel_each(client, request, is_canceled, &authority, &mut canceled).await;
     format.many(&canceled, |canceled| table::many(canceled.iter().map(|canceled| &canceled.order)))?;
     result.map_err(|failure| {
         let message = format!("canceling {} orders, then failed: {}", canceled.len(), failure.message);
@@ -109,13 +121,14 @@ pub(in crate::trading) async fn count_open_orders(
 async fn cancel_each(
     client: &Client,
     request: v1::ListOrdersRequest,
+    is_canceled: impl Fn(&v1::Order) -> bool,
     authority: &Authority,
     canceled: &mut Vec<Canceled>,
 ) -> Result<(), Failure> {
     let mut result = Ok(());
     let mut pages = Pages::new(client, request, None);
     while let Some(page) = pages.next().await? {
-        for order in page {
+        for order in page.into_iter().filter(&is_canceled) {
             match cancel(client, Which::OrderId(order.order_id), authority).await {
                 Ok(order) => canceled.push(order),
                 // The order was closed after the list was made.

@@ -48,7 +48,7 @@ pub async fn run(client: &Client, order: Order, format: Format) -> Result<()> {
         Order::Cancel { id: Some(id), force: true, why, .. } => {
             cancel::by_force(client, id, why, format).await
         }
-        Order::Cancel { id, strategy, account, symbol, lease, token, .. } => {
+        Order::Cancel { id, all_stops, strategy, account, symbol, lease, token, .. } => {
             let (lease, token) = lease.zip(token).expect("the arguments ask for them without --force");
             let authority = Authority { lease, token };
             if let Some(id) = id {
@@ -57,7 +57,7 @@ pub async fn run(client: &Client, order: Order, format: Format) -> Result<()> {
 
             let strategy = strategy.expect("the arguments ask for it beside --all");
             let filter = Filter { account, strategy, symbol, status: Vec::new(), include_owned: false };
-            cancel::all(client, filter, authority, format).await
+            cancel::all(client, filter, all_stops, authority, format).await
         }
         Order::Acknowledge { id, reason } => acknowledge(client, id, reason, format).await,
         Order::Adopt(adopt) => adopt::run(client, adopt, format).await,

@@ -268,6 +268,7 @@ impl Cluster {
             Event::MassCancel { scope, flatten } => TradingAction::KillAndCancel {
                 subject: NAMES.subject(scope),
                 keep_stops: false,
+                all_stops: false,
                 flatten,
                 audit: audit(),
             },

@@ -29,6 +29,7 @@ impl Harness {
             subject,
             audit: Box::new(audit()),
             keep_stops: false,
+            all_stops: false,
             flatten: true,
         };
         self.propose(Action::Trading(Box::new(engage))).await;

@@ -35,6 +35,7 @@ impl Harness {
             subject: Subject::All,
             audit: Box::new(audit()),
             keep_stops: false,
+            all_stops: false,
             flatten: false,
         };
         self.propose(Action::Trading(Box::new(engage))).await;

@@ -77,6 +77,7 @@ fn mass_cancel(keep_stops: bool) -> TradingAction {
     TradingAction::KillAndCancel {
         subject: Subject::All,
         keep_stops,
+        all_stops: false,
         flatten: false,
         audit: Box::new(audit()),
     }

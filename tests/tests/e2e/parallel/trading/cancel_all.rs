@@ -114,7 +114,7 @@ fn break_glass_cancels_without_cluster() {
         let counts = |result: &Value| {
             json!(["canceled", "stops_canceled", "stops_kept", "by_hand"].map(|name| &result[0][name]))
         };
-        let kept = trader.run(&format!("venue cancel-all {bypass} --keep-stops --yes")).await?;
+        let kept = trader.run(&format!("venue cancel-all {bypass} --yes")).await?;
         ensure!(counts(&kept) == json!([ORDERS, 0, 2, 1]), "{kept}");
 
         // Two stops, the target of one, and the order by hand.
@@ -123,7 +123,7 @@ fn break_glass_cancels_without_cluster() {
         let stops = orders.iter().filter(|order| order["stop_price"] == "58000").count();
         ensure!((orders.len(), stops) == (4, 2) && shown[0]["balances"][0]["total"].is_string(), "{shown}");
 
-        let canceled = trader.run(&format!("venue cancel-all {bypass} --yes")).await?;
+        let canceled = trader.run(&format!("venue cancel-all {bypass} --all-stops --yes")).await?;
         ensure!(counts(&canceled) == json!([3, 2, 0, 1]), "{canceled}");
 
         // If the balances cannot be read, the command fails, but still shows the orders.

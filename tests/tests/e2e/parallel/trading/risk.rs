@@ -67,16 +67,16 @@ fn kill_switch_counts_and_keeps_stops() {
     suite::parallel(async {
         let (_desk, trader) = open().await?;
         let (stop, bid) = (trader.place(STOP, "OPEN").await?, trader.place(BID, "OPEN").await?);
-        let asked = trader.attempt("kill-switch engage --cancel").await?.expect(2, "USAGE")?;
+        let asked = trader.attempt("kill-switch engage --cancel --all-stops").await?.expect(2, "USAGE")?;
         ensure!(asked.stderr.contains("cancels 1 protective stops"), "{asked:?}");
 
-        let kept = trader.run("kill-switch engage --cancel --keep-stops --yes").await?;
+        let kept = trader.run("kill-switch engage --cancel --yes").await?;
         ensure!(kept["stops_kept"] == 1 && kept["canceled"] == 1, "{kept}");
         ensure!(
             trader.get(stop).await?["status"] == "OPEN" && trader.get(bid).await?["status"] == "CANCELED"
         );
 
-        let canceled = trader.run("kill-switch engage --cancel --yes").await?;
+        let canceled = trader.run("kill-switch engage --cancel --all-stops --yes").await?;
         ensure!(canceled["stops_canceled"] == 1 && canceled["stops_kept"] == 0, "{canceled}");
         trader.wait_status(stop, "CANCELED").await.map(drop)
     });

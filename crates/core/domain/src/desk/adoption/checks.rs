@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fmt;
 
 use crate::StrategyId;
+use crate::desk::DeskView;
 use crate::desk::protection::{self, PositionStops};
-use crate::desk::{DeskView, kill_switch};
 use crate::orders::command::Adoption;
 use crate::orders::reason::Field;
 use crate::orders::table::Row;
@@ -137,7 +137,7 @@ fn mass_cancel_against(
         let Some(running) = desk.trading.switches.mass_cancels.get(&subject) else { continue };
 
         for stop in open.iter().filter(is_at_stake) {
-            let cause = if kill_switch::is_canceled_though_protective(stop, running.keeps_stops) {
+            let cause = if running.cancels_stops_on(stop.market) {
                 "it keeps no stops; release the switch first"
             } else if protective.contains(&stop.id) {
                 continue;

@@ -7,6 +7,7 @@ use super::switches::{set_kill_switch, write_audit_note};
 use crate::desk::{DeskMut, kill_switch};
 use crate::orders::reason::Mode;
 use crate::trading::command::TradingAnswer;
+use crate::trading::mass_cancel::StopChoice;
 use crate::trading::suspension::{Severity, Suspension};
 use crate::trading::{Subject, SwitchResult};
 use crate::{Audit, Refusal};
@@ -68,7 +69,7 @@ fn engage(
     // A mass cancel goes on until the release. One that cancels stops or flattens admits no new stop, and
     // would admit them if a freeze took its place.
     if flatten || !switches.mass_cancels.contains_key(&subject) {
-        kill_switch::begin_mass_cancel(desk, subject, !flatten, flatten);
+        kill_switch::begin_mass_cancel(desk, subject, StopChoice::of(!flatten, false), flatten);
     }
     Ok(answer)
 }

@@ -8,6 +8,7 @@ use crate::trading::Trading;
 use crate::trading::breaker::{Breaker, BreakerTransition};
 use crate::trading::command::TradingAnswer;
 use crate::trading::delayed_switch::DelayedSwitch;
+use crate::trading::mass_cancel::StopChoice;
 use crate::trading::switch::SwitchNote;
 use crate::trading::{Subject, SwitchResult};
 use crate::{Audit, Refusal, Serial, VenueId, level};
@@ -49,7 +50,7 @@ pub(crate) fn set_kill_switch(
 pub(crate) fn kill_and_cancel(
     desk: &mut DeskMut<'_>,
     subject: Subject,
-    keep_stops: bool,
+    stops: StopChoice,
     flatten: bool,
     audit: Audit,
 ) -> Result<TradingAnswer, Refusal> {
@@ -58,7 +59,7 @@ pub(crate) fn kill_and_cancel(
 
     // The switch is not engaged if it was rejected.
     if desk.trading.switches.kills.contains_key(&subject) {
-        kill_switch::begin_mass_cancel(desk, subject, keep_stops, flatten);
+        kill_switch::begin_mass_cancel(desk, subject, stops, flatten);
     }
     Ok(answer)
 }
@@ -68,7 +69,7 @@ pub(crate) fn engage_delayed(
     desk: &mut DeskMut<'_>,
     switch: DelayedSwitch,
 ) -> Result<TradingAnswer, Refusal> {
-    let DelayedSwitch { subject, cancel, keep_stops, seen, request: _, audit } = switch;
+    let DelayedSwitch { subject, cancel, keep_stops, all_stops, seen, request: _, audit } = switch;
 
     let answer = set_kill_switch(desk, subject.clone(), true, *audit)?;
 
@@ -76,7 +77,7 @@ pub(crate) fn engage_delayed(
     // are not canceled. `seen` is the last serial that the node had applied.
     if cancel && answer.is_switched() && !desk.trading.releases.has_after(&subject, seen) {
         // A delayed switch never closes positions.
-        kill_switch::begin_mass_cancel(desk, subject, keep_stops, false);
+        kill_switch::begin_mass_cancel(desk, subject, StopChoice::of(keep_stops, all_stops), false);
     }
     Ok(answer)
 }

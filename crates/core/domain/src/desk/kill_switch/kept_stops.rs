@@ -126,7 +126,7 @@ pub(super) fn keep_restored_lists_whole(desk: &mut DeskMut<'_>, account: &Accoun
 
 /// Returns whether the cluster cancels a stop although it is protective. On futures it does not, even without
 /// `keep_stops`: a leveraged position would be unprotected.
-pub(crate) fn is_canceled_though_protective(stop: &Order, keep_stops: bool) -> bool {
+fn is_canceled_though_protective(stop: &Order, keep_stops: bool) -> bool {
     let circumstances =
         Circumstances { keep_stops: keep_stops || stop.market == Market::Linear, ..Circumstances::default() };
     Control::MassCancel.applies_to(Class::ProtectiveStop, circumstances)

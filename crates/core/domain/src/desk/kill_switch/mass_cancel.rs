@@ -10,20 +10,20 @@ use crate::desk::DeskMut;
 use crate::desk::protection::{self, Event};
 use crate::orders::{Order, OrderId};
 use crate::trading::command::TradingAnswer;
-use crate::trading::mass_cancel::{MassCancel, Stage};
+use crate::trading::mass_cancel::{MassCancel, Stage, StopChoice};
 use crate::trading::{Market, Subject, SwitchResult, Trading};
 use crate::{Audit, Refusal, level};
 
 /// Begins the mass cancel of an engaged kill switch. One that is under way goes on with its counts, and
-/// loses the spot stops that it has kept unless `keep_stops` is given again. A flatten begins anew.
-pub(crate) fn begin_mass_cancel(desk: &mut DeskMut<'_>, subject: Subject, keep_stops: bool, flatten: bool) {
+/// loses those of its kept stops that the new choice cancels. A flatten begins anew.
+pub(crate) fn begin_mass_cancel(desk: &mut DeskMut<'_>, subject: Subject, stops: StopChoice, flatten: bool) {
     // Only the legs of a restored list have the venue's id of it. They need a second pass to stay
     // together.
     let list_legs = scope::unsettled_in(desk.view(), &subject).filter(|order| order.list().is_some());
     let symbols: BTreeSet<_> =
         list_legs.map(|order| (order.account().clone(), order.symbol().clone())).collect();
 
-    list_orders_to_cancel(desk, subject, keep_stops, flatten);
+    list_orders_to_cancel(desk, subject, stops, flatten);
     for (account, symbol) in &symbols {
         kept_stops::keep_restored_lists_whole(desk, account, symbol);
     }
@@ -32,15 +32,16 @@ pub(crate) fn begin_mass_cancel(desk: &mut DeskMut<'_>, subject: Subject, keep_s
 
 /// Creates the record of a mass cancel with its orders and its kept stops, or updates the one that is
 /// running.
-fn list_orders_to_cancel(desk: &mut DeskMut<'_>, subject: Subject, keep_stops: bool, flatten: bool) {
+fn list_orders_to_cancel(desk: &mut DeskMut<'_>, subject: Subject, stops: StopChoice, flatten: bool) {
     // A flatten lifts each stop right before its sale. Below this level it cancels them all first.
-    let keep_stops = if flatten { desk.clock.level >= level::PROTECTION } else { keep_stops };
+    let stops = if flatten { StopChoice::of(desk.clock.level >= level::PROTECTION, false) } else { stops };
     // The record stores that choice only from feature level 7 on.
-    let keeps_stops = keep_stops && desk.clock.level >= level::PROTECTION;
+    let keeps_stops = stops == StopChoice::Keep && desk.clock.level >= level::PROTECTION;
+    let cancels_all_stops = stops == StopChoice::CancelAll;
     let flatten = flatten.then(|| flatten::new_flatten(desk.view(), &subject));
 
-    // A stop that is to be canceled must not be placed again by an earlier flatten. Futures stops stay.
-    if !keep_stops {
+    // A stop that is to be canceled must not be placed again by an earlier flatten. It lifts only Spot stops.
+    if stops.cancels_on(Market::Spot) {
         let lifted = desk.trading.switches.lifted_stops.keys().filter_map(|stop| desk.orders.get(*stop));
         let in_scope = lifted.filter(|stop| {
             stop.market == Market::Spot && scope::covers(&desk.trading.configuration, &subject, stop)
@@ -51,9 +52,7 @@ fn list_orders_to_cancel(desk: &mut DeskMut<'_>, subject: Subject, keep_stops: b
     }
 
     let orders = &*desk.orders;
-    let is_canceled = |stop: &OrderId| {
-        orders.get(*stop).is_some_and(|stop| kept_stops::is_canceled_though_protective(stop, keep_stops))
-    };
+    let is_canceled = |stop: &OrderId| orders.get(*stop).is_some_and(|stop| stops.cancels_on(stop.market));
 
     // A running mass cancel has its orders already.
     let mass_cancels = &mut desk.trading.switches.mass_cancels;
@@ -62,6 +61,7 @@ fn list_orders_to_cancel(desk: &mut DeskMut<'_>, subject: Subject, keep_stops: b
             kept_stops::give_up_stop(running, orders, stop);
         }
         running.keeps_stops = keeps_stops;
+        running.cancels_all_stops = cancels_all_stops;
         running.flatten = flatten.or(running.flatten.take());
         return;
     }
@@ -76,6 +76,7 @@ fn list_orders_to_cancel(desk: &mut DeskMut<'_>, subject: Subject, keep_stops: b
         kept_stops::protective_stops_in(desk.view(), &subject).into_iter().partition(is_canceled);
     let mut mass_cancel = MassCancel {
         keeps_stops,
+        cancels_all_stops,
         kept_stops,
         canceled_stops: canceled.len() as u64,
         flatten,
@@ -144,10 +145,7 @@ pub(crate) fn note_in_mass_cancels(desk: &mut DeskMut<'_>, order: &Order) {
 
         // A stop can appear later: it has passed the switch, or was found after a restore.
         // `judge_kept_stops` follows.
-        if is_added
-            && is_open_stop
-            && !kept_stops::is_canceled_though_protective(order, mass_cancel.keeps_stops)
-        {
+        if is_added && is_open_stop && !mass_cancel.cancels_stops_on(order.market) {
             mass_cancel.kept_stops.insert(order.id);
         } else if is_listed || is_added {
             kept_stops::note(mass_cancel, desk.orders, order);

@@ -31,7 +31,7 @@ pub(crate) use flatten::{
     check_reduces, count_closing_order, drop_unconfigured_flattens, end_flatten,
     reasons_against_closing_order,
 };
-pub(crate) use kept_stops::{follow_recovery, is_canceled_though_protective, judge_kept_stops};
+pub(crate) use kept_stops::{follow_recovery, judge_kept_stops};
 pub(crate) use lifted_stops::{
     follow_lifted_stops, forget_lifted_stop, may_be_of_cluster, note_adopted_stops, note_lifted,
 };

@@ -460,7 +460,7 @@ fn mass_cancel() -> BoxedStrategy<MassCancel> {
         select(&Stage::ALL),
         open,
         btree_set(serial().prop_map(OrderId), 0..3),
-        any::<(u64, u64, u64, u64, bool)>(),
+        any::<(u64, u64, u64, u64, bool, bool)>(),
         option::of(futures::flatten()),
     )
         .prop_map(
@@ -468,11 +468,12 @@ fn mass_cancel() -> BoxedStrategy<MassCancel> {
                 stage,
                 open,
                 kept_stops,
-                (canceled, filled, never_placed, canceled_stops, keeps_stops),
+                (canceled, filled, never_placed, canceled_stops, keeps_stops, cancels_all_stops),
                 flatten,
             )| {
                 MassCancel {
                     keeps_stops,
+                    cancels_all_stops,
                     kept_stops,
                     canceled_stops,
                     stage,
@@ -529,9 +530,11 @@ fn accounting_action() -> BoxedStrategy<TradingAction> {
         (position_key(), audit())
             .prop_map(|(position, audit)| TradingAction::AcknowledgeLostStop { position, audit }),
         (serial(), audit()).prop_map(|(id, audit)| TradingAction::AcceptFinding { id, audit }),
-        (subject(), any::<[bool; 2]>(), audit()).prop_map(|(subject, [keep_stops, flatten], audit)| {
-            TradingAction::KillAndCancel { subject, keep_stops, flatten, audit }
-        }),
+        (subject(), any::<[bool; 3]>(), audit()).prop_map(
+            |(subject, [keep_stops, all_stops, flatten], audit)| {
+                TradingAction::KillAndCancel { subject, keep_stops, all_stops, flatten, audit }
+            }
+        ),
         action_of_level_7(),
         futures::trading_action(),
         (any::<i64>(), audit()).prop_map(|(day, audit)| TradingAction::SetDay { day: Day(day), audit }),
@@ -853,9 +856,17 @@ fn lease_loss() -> BoxedStrategy<LeaseLoss> {
 /// Generates a delayed kill switch, a reading of several prices, or a counted rejection.
 fn action_of_level_7() -> BoxedStrategy<TradingAction> {
     let request = option::of(any::<[u8; 16]>().prop_map(|id| (id, domain::Fingerprint::of(&id))));
-    let delayed = (subject(), any::<[bool; 2]>(), serial(), request, audit().prop_map(Box::new)).prop_map(
-        |(subject, [cancel, keep_stops], seen, request, audit)| {
-            TradingAction::EngageDelayed(DelayedSwitch { subject, cancel, keep_stops, seen, request, audit })
+    let delayed = (subject(), any::<[bool; 3]>(), serial(), request, audit().prop_map(Box::new)).prop_map(
+        |(subject, [cancel, keep_stops, all_stops], seen, request, audit)| {
+            TradingAction::EngageDelayed(DelayedSwitch {
+                subject,
+                cancel,
+                keep_stops,
+                all_stops,
+                seen,
+                request,
+                audit,
+            })
         },
     );
     let prices = (name(), any::<i64>(), btree_map(name(), decimal(), 0..4))

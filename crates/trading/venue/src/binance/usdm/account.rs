@@ -29,7 +29,7 @@ use crate::binance::session::{Session, identify};
 use crate::breaker::Purpose;
 use crate::exchange::{
     AmendRequest, Answer, Events, Exchange, Gate, NotSentReason, OrderRef, Outcome, Placement, Prices,
-    ReadError, ReplaceAnswer, StreamOfForm,
+    ReadError, ReplaceAnswer, Signal, StreamOfForm,
 };
 use crate::queries::ReadKind;
 use crate::settings::SettingChange;
@@ -135,8 +135,8 @@ impl Account {
         self.session.send_now(Purpose::Cancel, (Method::DELETE, ORDER), parameters, gate, reports).await
     }
 
-    /// Cancels an order, and places the new one only after the exchange has confirmed that. There is no
-    /// request for both.
+    /// Replaces an order with two requests, because there is none for both. The second is sent only after the
+    /// exchange has confirmed the first.
     async fn send_replacement(
         &self,
         canceled: &OrderRef,
@@ -150,6 +150,49 @@ impl Account {
             return ReplaceAnswer { cancel: outcome.clone(), order: outcome, signal };
         }
 
+        // Two reducing stops cannot close more than the position, but Binance takes only one without a
+        // quantity.
+        let intent = &placement.intent;
+        let can_rest_together = intent.is_reducing(Market::Linear) && !intent.options.close_position;
+        if canceled.is_stop && intent.order_type.is_stop_loss() && can_rest_together {
+            self.place_then_cancel(canceled, attempt, placement, gate).await
+        } else {
+            self.cancel_then_place(canceled, attempt, placement, gate).await
+        }
+    }
+
+    /// Replaces a stop, so that its position has one at every moment.
+    async fn place_then_cancel(
+        &self,
+        canceled: &OrderRef,
+        attempt: Serial,
+        placement: &Placement,
+        gate: &Gate<'_>,
+    ) -> ReplaceAnswer {
+        let Answer { outcome: order, signal } = self.send_order(placement, gate).await;
+        if !matches!(order, Outcome::Accepted(_)) {
+            let why = NotSentReason("the exchange did not confirm the stop that replaces this one".into());
+            return ReplaceAnswer { cancel: Outcome::NotSent(why), order, signal };
+        }
+
+        // The answer to the order can show that the order count is used up, which that to a cancel cannot.
+        let cancel = self.send_cancel(canceled, attempt, gate).await;
+        let is_cancel_sound = matches!(cancel.signal, Signal::Healthy | Signal::None);
+        ReplaceAnswer {
+            cancel: cancel.outcome,
+            order,
+            signal: if is_cancel_sound { signal } else { cancel.signal },
+        }
+    }
+
+    /// Replaces an order that must never be open together with its successor.
+    async fn cancel_then_place(
+        &self,
+        canceled: &OrderRef,
+        attempt: Serial,
+        placement: &Placement,
+        gate: &Gate<'_>,
+    ) -> ReplaceAnswer {
         let Answer { outcome: cancel, signal } = self.send_cancel(canceled, attempt, gate).await;
         let withheld = |why: &str| Outcome::NotSent(NotSentReason(why.into()));
         let order = match &cancel {

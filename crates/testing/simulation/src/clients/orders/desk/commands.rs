@@ -33,6 +33,7 @@ pub(crate) fn set_kill_switch(
     id: Vec<u8>,
 ) -> impl Call<v1::SetKillSwitchResponse> {
     let request = v1::SetKillSwitchRequest {
+        all_stops: false,
         subject: Some(subject),
         engaged: action != KillSwitch::Release,
         cancel: action == KillSwitch::Cancel,

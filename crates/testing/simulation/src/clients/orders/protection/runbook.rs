@@ -144,7 +144,7 @@ impl Operator<'_> {
                 self.cancel_all(Act::Flatten, scope).await
             }
             ["kill-switch", "engage", ..] if words.contains(&"--cancel") => {
-                self.cancel_all(Act::MassCancel { keeps_stops: words.contains(&"--keep-stops") }, scope)
+                self.cancel_all(Act::MassCancel { keeps_stops: !words.contains(&"--all-stops") }, scope)
                     .await;
             }
             ["reconcile", "accept", id, ..] => self.accept_finding(id.parse().ok()?).await,
