@@ -406,7 +406,11 @@ pub const OUTCOME_PARTS: usize = 4;
 /// half of the room for exits, of which it is a part.
 pub const OPERATOR_PARTS: usize = 2 * EXIT_PARTS;
 
-/// While the memory is full, a bot's exits can take as much of their headroom as is left free, and its state
+/// One part in this many of `log.reserve` is the room for exits while disk space is short. The rest is for
+/// the log and the next snapshot.
+pub const DISK_EXIT_PARTS: usize = 4;
+
+/// During a shortage, a bot's exits can take as much of their headroom as is left free, and its state
 /// so many times as much.
 pub const STATE_ROOM_FACTOR: usize = 2;
 

@@ -70,6 +70,8 @@ pub struct Status {
     pub data_lost: bool,
     pub disk_low: bool,
     pub memory: MemoryStatus,
+    /// The strategies that have used up their part of the reserve during a shortage of memory or disk space.
+    pub without_room: BTreeSet<domain::StrategyId>,
     /// Set while the disk hangs: the time for which the log writer has finished no write.
     pub disk_stall: Option<Duration>,
     /// Set while no entries are applied here: the time since the last one.

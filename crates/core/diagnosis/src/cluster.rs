@@ -45,6 +45,7 @@ pub(crate) fn problems(view: &v1::Diagnosis) -> Vec<Problem> {
     problems.extend(slow_leader(view));
     problems.extend(throttled_bots(view));
     problems.extend(low_memory(view));
+    problems.extend(used_up_reserves(view));
 
     // A problem of a node can be the cause of a lost failure tolerance.
     let of_nodes: Vec<Problem> = view.nodes.iter().flat_map(|node| node_problems(node, is_serving)).collect();
@@ -128,6 +129,20 @@ fn low_memory(view: &v1::Diagnosis) -> Option<Problem> {
     } else {
         Code::MemoryLow.critical(format!("{what}: new keys, new state and entries are refused"), next)
     })
+}
+
+/// Returns a problem for each strategy whose exits a node refuses during a shortage.
+fn used_up_reserves(view: &v1::Diagnosis) -> Vec<Problem> {
+    let statuses = view.nodes.iter().filter_map(|node| node.status.as_ref());
+    let strategies = BTreeSet::from_iter(statuses.flat_map(|status| &status.strategies_without_room));
+
+    let problem = |strategy: &String| {
+        let what = format!(
+            "strategy {strategy} has used up its part of the reserve of memory or disk space, so its exits are refused"
+        );
+        about(strategy, Code::ReserveUsedUp.critical(what, "free memory or disk space on the nodes"))
+    };
+    strategies.into_iter().map(problem).collect()
 }
 
 /// Returns the problem of a cluster that the loss of one more voter would stop.

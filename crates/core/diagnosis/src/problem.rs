@@ -50,6 +50,7 @@ codes! {
     DiskLow => "disk_low",
     DiskFilling => "disk_filling",
     MemoryLow => "memory_low",
+    ReserveUsedUp => "reserve_used_up",
     ClockSkew => "clock_skew",
     VersionsDiffer => "versions_differ",
     UpgradeUnfinished => "upgrade_unfinished",

@@ -58,8 +58,7 @@ impl BotAction {
     pub fn frees_space(&self) -> bool {
         match self {
             Self::WriteState(write) => write.change.only_deletes(),
-            Self::HandOver { .. } | Self::Acknowledge { .. } => true,
-            Self::NoteProgress { .. } => false,
+            Self::HandOver { .. } | Self::Acknowledge { .. } | Self::NoteProgress { .. } => true,
         }
     }
 }

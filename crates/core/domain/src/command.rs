@@ -339,18 +339,8 @@ impl Action {
         !matches!(self, Self::Tick | Self::RecordClock(_) | Self::Checkpoint | Self::ReportDigest { .. })
     }
 
-    /// Whether the action needs no additional space. Such actions are accepted even when the disk is almost
-    /// full.
+    /// Whether a single action needs no additional disk space, whatever the state is.
     pub fn frees_space(&self) -> bool {
-        if let Self::Transaction { actions, .. } = self {
-            // A client that releases a lock can notify the waiting ones. So messages pass beside an action
-            // that frees space, but not alone.
-            let is_message = |action: &Self| matches!(action, Self::Publish(_));
-            let is_all_messages = !actions.is_empty() && actions.iter().all(is_message);
-            return !is_all_messages
-                && actions.iter().all(|action| action.frees_space() || is_message(action));
-        }
-
         match self {
             Self::Alter { alteration, .. } => return alteration.only_shrinks(),
             Self::Order(action) => return action.frees_space(),
@@ -367,6 +357,8 @@ impl Action {
                 | Self::Release { .. }
                 | Self::Flush { .. }
                 | Self::FlushScripts
+                // The scripts have a limit of their own, and a lock is renewed and released with one.
+                | Self::LoadScript(_)
                 // Refusing renewals would cost holders their leases and save nothing: the next snapshot frees
                 // the space.
                 | Self::Renew { .. }

@@ -113,7 +113,7 @@ pub use reliability::jobs::{Job, JobKind, Jobs};
 pub use reliability::uptime::{ClockReading, Outage, OutageCause, Uptime};
 pub use scratch::Scratch;
 pub use scripts::{Script, Scripts, Sha1};
-pub use state::State;
+pub use state::{Room, Shortage, State};
 pub use tenures::{Cause, Tenure};
 pub use time::{LogTime, Position, Stamp, TermClock, WallClockOffset};
 pub use token::{Epoch, EpochShare, NodeId, Serial, Token};

@@ -13,9 +13,12 @@ mod dispatch;
 mod elections;
 mod parts;
 mod reads;
+mod shortage;
 mod size;
 mod snapshot;
 mod transaction;
+
+pub use shortage::{Room, Shortage};
 
 use std::sync::Arc;
 

@@ -264,48 +264,34 @@ async fn write<G: Group>(requests: VecDeque<Planned>, group: &G, node: &Arc<Node
 }
 
 /// Proposes the actions of a batch together. The group refuses a whole proposal because of one action that
-/// needs disk space, or a higher feature level. The other actions are then proposed again alone: a release
-/// must always be possible.
+/// needs a higher feature level. The other actions are then proposed again alone: a release must always be
+/// possible.
 async fn propose<G: Group>(group: &G, actions: Vec<Action>) -> Vec<Result<Answer, Failure>> {
     // A second proposal needs a copy of the actions. It is made only if some of them, but not all, can cause
     // a refusal.
-    let is_mixed = |failure| {
-        let refused = actions.iter().filter(|action| is_cause(action, failure)).count();
-        0 < refused && refused < actions.len()
-    };
-    if !is_mixed(Failure::DiskLow) && !is_mixed(Failure::LevelTooLow) {
+    let causes = actions.iter().filter(|action| needs_level(action)).count();
+    if causes == 0 || causes == actions.len() {
         return group.propose(actions).await;
     }
 
+    // If a later action has run, a retry would come after it, against the order of the pipeline.
     let mut results = group.propose(actions.clone()).await;
-    for failure in [Failure::LevelTooLow, Failure::DiskLow] {
-        // These actions were refused only because they shared the proposal with a cause.
-        let refused = (0..actions.len()).filter(|index| results[*index] == Err(failure));
-        let to_retry: Vec<usize> = refused.filter(|index| !is_cause(&actions[*index], failure)).collect();
+    if results.iter().any(|result| *result != Err(Failure::LevelTooLow)) {
+        return results;
+    }
 
-        // If a later action has run, a retry would come after it, against the order of the pipeline.
-        let none_has_run =
-            results.iter().all(|result| result.as_ref().is_err_and(|error| *error != Failure::Unknown));
-        if to_retry.is_empty() || !none_has_run {
-            continue;
-        }
-
-        let retried = to_retry.iter().map(|index| actions[*index].clone()).collect();
-        for (index, result) in to_retry.into_iter().zip(group.propose(retried).await) {
-            results[index] = result;
-        }
+    // These actions were refused only because they shared the proposal with a cause.
+    let (indexes, retried): (Vec<_>, Vec<_>) =
+        actions.into_iter().enumerate().filter(|(_, action)| !needs_level(action)).unzip();
+    for (index, result) in indexes.into_iter().zip(group.propose(retried).await) {
+        results[index] = result;
     }
     results
 }
 
-/// Whether an action can make the group refuse its whole proposal with this failure. `LevelTooLow` means that
-/// the cluster's feature level, its log format, is too old for the action.
-fn is_cause(action: &Action, failure: Failure) -> bool {
-    match failure {
-        Failure::DiskLow => !action.frees_space(),
-        Failure::LevelTooLow => matches!(action, Action::MoveElement { .. }),
-        _ => false,
-    }
+/// Whether the cluster's feature level, its log format, can be too old for an action.
+fn needs_level(action: &Action) -> bool {
+    matches!(action, Action::MoveElement { .. })
 }
 
 /// Answers the requests after one quorum round. Stops when the replies reach [`UNREAD_BYTES_SOFT`], and

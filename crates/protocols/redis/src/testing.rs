@@ -159,11 +159,21 @@ impl Model {
             self.interfere(times - 1, action);
         }
 
-        // Like the real group, these two failures refuse a whole proposal, but only if one of its actions is
-        // a cause.
+        // Like the real group, a low disk refuses single actions. A low feature level refuses a whole
+        // proposal, but only if one of its actions is a cause.
         let failure = self.0.lock().failure;
         match failure {
-            Some(Failure::DiskLow) if actions.iter().all(Action::frees_space) => {}
+            Some(Failure::DiskLow) => {
+                let run = |action: Action| {
+                    let passes =
+                        self.0
+                            .lock()
+                            .state
+                            .passes_shortage(&action, domain::Shortage::Disk, &|_| domain::Room::ForExits);
+                    if passes { Ok(self.apply(action)) } else { Err(Failure::DiskLow) }
+                };
+                return actions.into_iter().map(run).collect();
+            }
             Some(Failure::LevelTooLow)
                 if !actions.iter().any(|action| matches!(action, Action::MoveElement { .. })) => {}
             Some(failure) => return actions.iter().map(|_| Err(failure)).collect(),

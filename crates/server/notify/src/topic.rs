@@ -200,6 +200,7 @@ fn rule(name: &str) -> Option<(&str, Duration)> {
         Code::LeaderNotActive
         | Code::DiskLow
         | Code::MemoryLow
+        | Code::ReserveUsedUp
         | Code::KeyStoreFull
         | Code::OrderStoreFull
         | Code::PricesMissing

@@ -187,6 +187,7 @@ impl Admin {
             .iter()
             .map(|(node, answer)| (*node, answer.as_ref().and_then(|answer| answer.is_disk_low)));
         self.shared.space.update(&self.voters(), disks);
+        self.shared.space.observe(&self.shared.state.read());
     }
 
     /// Records the memory limits. A silent member keeps its last one, because it must hold the state on its

@@ -1,29 +1,20 @@
-//! The room for exits while the memory is full, and its division among the desk's bots, each known by its
-//! lease.
+//! The room for exits while memory or disk space is short, and its division among the desk's bots, each known
+//! by its lease.
 //!
 //! A bot can take as much as it leaves free. So a runaway bot gets half of the headroom, and the others
 //! always find room, however many the desk has. Its state can take more, so that it can record a stop. Its
 //! stops can take the most, so that a bot that has canceled its stop can place the next one, even after it
 //! has saved until it was refused.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use domain::limits::ORDER_ROW_BYTES;
-use domain::{LeaseName, Serial, State};
+use domain::{LeaseName, Room, Serial, State, StrategyId};
 
 use crate::limits::{STATE_ROOM_FACTOR, STOP_ROOM_FACTOR};
 
-/// The data that a bot can still add. Each variant includes the room of those below it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Room {
-    ForExits,
-    ForState,
-    ForStops,
-    None,
-}
-
-/// The *headroom* is the memory that exits, stops and the bots' state may use beyond the capacity. This is
-/// its use: the growth of the state since this node found it full.
+/// The *headroom* is the reserve that exits, stops and the bots' state may use during a shortage. This is its
+/// use: the growth of the state since this node has noticed the shortage.
 pub(super) struct Headroom {
     /// The size of the state at that time. It can be far beyond the capacity, if a limit was lowered.
     full_at: usize,
@@ -56,30 +47,43 @@ impl Headroom {
         self.counted_to = state.serial();
     }
 
-    /// Compares the bytes that this bot has added since the memory became full with the free rest of the
-    /// headroom.
-    pub(super) fn room_of(&self, state: &State, lease: &LeaseName, headroom_bytes: usize) -> Room {
+    /// Compares the bytes that this bot has added with the free rest of the headroom.
+    pub(super) fn room_of(&self, state: &State, lease: &LeaseName, free_bytes: usize) -> Room {
+        room(self.taken_by(state, lease), free_bytes)
+    }
+
+    /// Returns the bytes that all bots of the desk have added.
+    pub(super) fn taken(&self, state: &State) -> usize {
+        let strategies = state.trading().configuration.strategies();
+        let leases = BTreeSet::from_iter(strategies.map(|strategy| &strategy.lease));
+        leases.into_iter().map(|lease| self.taken_by(state, lease)).sum()
+    }
+
+    /// Returns the strategies whose exits have no room.
+    pub(super) fn strategies_without_room(&self, state: &State, free_bytes: usize) -> Vec<StrategyId> {
+        let strategies = state.trading().configuration.strategies();
+        let without_room =
+            strategies.filter(|strategy| self.room_of(state, &strategy.lease, free_bytes) != Room::ForExits);
+        without_room.map(|strategy| strategy.id.clone()).collect()
+    }
+
+    fn taken_by(&self, state: &State, lease: &LeaseName) -> usize {
         let of_lease = |counts: &BTreeMap<LeaseName, usize>| counts.get(lease).copied().unwrap_or_default();
         let new_state =
             of_lease(state.lease_states().sizes()).saturating_sub(of_lease(&self.lease_sizes_at_first));
-        let taken = of_lease(&self.new_orders) * ORDER_ROW_BYTES + new_state;
-
-        let free = (self.full_at + headroom_bytes).saturating_sub(state.size());
-        Room::of(taken, free)
+        of_lease(&self.new_orders) * ORDER_ROW_BYTES + new_state
     }
 }
 
-impl Room {
-    fn of(taken: usize, free: usize) -> Self {
-        if taken < free {
-            Self::ForExits
-        } else if taken < STATE_ROOM_FACTOR * free {
-            Self::ForState
-        } else if taken < STOP_ROOM_FACTOR * free {
-            Self::ForStops
-        } else {
-            Self::None
-        }
+fn room(taken: usize, free: usize) -> Room {
+    if taken < free {
+        Room::ForExits
+    } else if taken < STATE_ROOM_FACTOR * free {
+        Room::ForState
+    } else if taken < STOP_ROOM_FACTOR * free {
+        Room::ForStops
+    } else {
+        Room::None
     }
 }
 
@@ -92,7 +96,7 @@ mod tests {
         let mut free = 8100;
         let mut run_away = |until: Room| {
             let mut taken = 0;
-            while Room::of(taken, free) != until {
+            while room(taken, free) != until {
                 (taken, free) = (taken + 1, free - 1);
             }
             taken
@@ -101,6 +105,6 @@ mod tests {
         // Three bots in turn take 4/5, 2/3 and 1/2 of what is free: of 8100, 1620 and 540.
         let taken = [Room::None, Room::ForStops, Room::ForState].map(&mut run_away);
         assert_eq!(taken, [6480, 1080, 270]);
-        assert_eq!(Room::of(0, free), Room::ForExits);
+        assert_eq!(room(0, free), Room::ForExits);
     }
 }

@@ -16,12 +16,11 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 
 use domain::access::DRILL_LEASE;
-use domain::desk::status;
 use domain::lease_state::IMPORT_HOLDER;
-use domain::{Action, NodeId, State};
+use domain::{Action, LeaseName, NodeId, Room, Shortage, State, StrategyId};
 use parking_lot::Mutex;
 
-use super::headroom::{Headroom, Room};
+use super::headroom::Headroom;
 use crate::ProposeError;
 use crate::limits::{
     CAPACITY_PARTS_MAX, EXIT_PARTS, IN_FLIGHT_PARTS, MEMORY_BASE_BYTES, MEMORY_PER_STATE_BYTE,
@@ -107,6 +106,13 @@ impl MemoryGuard {
         }
     }
 
+    /// Returns the strategies that have used up their part of the headroom.
+    pub(crate) fn strategies_without_room(&self, state: &State) -> Vec<StrategyId> {
+        let limits = self.limits.lock();
+        let Some(headroom) = &limits.headroom else { return Vec::new() };
+        headroom.strategies_without_room(state, limits.free_bytes(headroom, state))
+    }
+
     /// Returns the memory that deduplication entries may take.
     pub(crate) fn outcome_bytes_max(&self) -> usize {
         self.limits.lock().capacity() / OUTCOME_PARTS
@@ -143,37 +149,23 @@ impl Limits {
         }
     }
 
-    /// Returns whether a command is accepted although the memory is full: it adds no data, or it protects a
-    /// position and its bot has not used up its part of the headroom. A bot without room for an exit cannot
-    /// cancel a stop that its position needs.
+    /// Returns whether a command is accepted although the memory is full.
     fn passes_while_full(&self, state: &State, action: &Action) -> bool {
         if is_of_operator(state, action) && self.operator_room(state) > 0 {
             return true;
         }
 
-        // `ForExits` is the most room. A command gets it if no bot of the desk has sent it, or if there is no
-        // headroom yet because only commands in flight fill the memory.
-        let room = match self.headroom.as_ref().zip(status::desk_lease_behind(state.desk(), action)) {
-            Some((headroom, lease)) => headroom.room_of(state, lease, self.capacity() / EXIT_PARTS),
+        // There is no headroom yet if only commands in flight fill the memory.
+        let room_of = |lease: &LeaseName| match &self.headroom {
+            Some(headroom) => headroom.room_of(state, lease, self.free_bytes(headroom, state)),
             None => Room::ForExits,
         };
+        state.passes_shortage(action, Shortage::Memory, &room_of)
+    }
 
-        if !state.grows_by(action) {
-            // A bot cancels its stop before it places the next one or its sale, so it must keep a stop if
-            // either would be refused.
-            return room == Room::ForExits || !status::uncovers_position(state.desk(), action);
-        }
-
-        // State counts as protection: a successor that starts from an older state than the stop would move
-        // the stop back.
-        let keeps_cover =
-            || status::submits_stop(state.desk(), action) || status::saves_bot_state(state.desk(), action);
-        match room {
-            Room::ForExits => keeps_cover() || status::submits_exit(state.desk(), action),
-            Room::ForState => keeps_cover(),
-            Room::ForStops => status::submits_stop(state.desk(), action),
-            Room::None => false,
-        }
+    /// Returns the free rest of the headroom.
+    fn free_bytes(&self, headroom: &Headroom, state: &State) -> usize {
+        (headroom.full_at() + self.capacity() / EXIT_PARTS).saturating_sub(state.size())
     }
 
     /// Returns the rest of the operators' part of the headroom. All of them together count as one more bot.

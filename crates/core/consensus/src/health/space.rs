@@ -1,21 +1,28 @@
 //! Free space on the disks of the voters. New data needs a majority of voters with free space, whichever node
-//! is asked. Without one, only commands that free or renew something, or protect a position, are accepted.
+//! is asked. Without one, only the commands that [`State::passes_shortage`] names are accepted.
 //!
 //! The disk of this node is reported every 2 s, and those of the others every 5 s. Each proposal is checked,
 //! and new data is refused as *disk low* while space is short.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 
-use domain::desk::status;
-use domain::{Action, NodeId, State};
+use domain::{Action, LeaseName, NodeId, Shortage, State, StrategyId};
 use parking_lot::Mutex;
+
+use super::headroom::Headroom;
+use crate::ProposeError;
+use crate::limits::DISK_EXIT_PARTS;
 
 #[derive(Default)]
 pub(crate) struct VoterSpace {
     /// Whether the disk of a node is below its reserve; nodes that did not answer lately are missing.
     low: Mutex<BTreeMap<NodeId, bool>>,
     is_short: AtomicBool,
+    /// The part of this node's reserve that the bots can use.
+    headroom_bytes: AtomicUsize,
+    /// Exists while space is short.
+    headroom: Mutex<Option<Headroom>>,
 }
 
 impl VoterSpace {
@@ -43,23 +50,51 @@ impl VoterSpace {
     pub(crate) fn is_low(&self, node: NodeId) -> bool {
         self.low.lock().get(&node) == Some(&true)
     }
-}
 
-/// Returns whether a command is accepted although space is short: it needs no more, or it protects a
-/// position. A bot cancels its stop before it places the next one or its sale, so those must pass where the
-/// cancel does.
-pub(crate) fn passes_while_short(state: &State, action: &Action) -> bool {
-    // The retry of an order must learn that the order exists.
-    let is_known_order =
-        matches!(action, Action::Order(order) if order.submit().is_some()) && !state.grows_by(action);
+    /// Notes the free space below which this node's disk is low.
+    pub(crate) fn set_reserve(&self, reserve_bytes: u64) {
+        let headroom_bytes = usize::try_from(reserve_bytes).unwrap_or(usize::MAX) / DISK_EXIT_PARTS;
+        self.headroom_bytes.store(headroom_bytes, Ordering::Relaxed);
+    }
 
-    action.frees_space()
-        || is_known_order
-        || status::starts_bot(state.desk(), action)
-        // A successor that starts from an older state would move the stop back.
-        || status::saves_bot_state(state.desk(), action)
-        || status::submits_stop(state.desk(), action)
-        || status::submits_exit(state.desk(), action)
+    /// Refuses a command with [`ProposeError::DiskLow`] if space is short and it can wait.
+    pub(crate) fn admit(&self, state: &State, action: &Action) -> Result<(), ProposeError> {
+        if !self.is_short() {
+            return Ok(());
+        }
+
+        let passes = self.with_headroom(state, |headroom, free_bytes| {
+            let room_of = |lease: &LeaseName| headroom.room_of(state, lease, free_bytes);
+            state.passes_shortage(action, Shortage::Disk, &room_of)
+        });
+        if passes == Some(false) { Err(ProposeError::DiskLow) } else { Ok(()) }
+    }
+
+    /// Counts the use of the headroom, so that a node without clients knows it too.
+    pub(crate) fn observe(&self, state: &State) {
+        self.with_headroom(state, |_, _| ());
+    }
+
+    /// Returns the strategies that have used up their part of the headroom.
+    pub(crate) fn strategies_without_room(&self, state: &State) -> Vec<StrategyId> {
+        let list = |headroom: &Headroom, free_bytes| headroom.strategies_without_room(state, free_bytes);
+        self.with_headroom(state, list).unwrap_or_default()
+    }
+
+    /// Brings the headroom up to date, and passes it to `read` with its free rest; `None` unless space is
+    /// short. An order that moves to the history frees no disk space, so nothing is given back.
+    fn with_headroom<T>(&self, state: &State, read: impl FnOnce(&Headroom, usize) -> T) -> Option<T> {
+        let mut headroom = self.headroom.lock();
+        if !self.is_short() {
+            *headroom = None;
+            return None;
+        }
+
+        let headroom = headroom.get_or_insert_with(|| Headroom::open(state));
+        headroom.count_orders(state);
+        let free_bytes = self.headroom_bytes.load(Ordering::Relaxed).saturating_sub(headroom.taken(state));
+        Some(read(headroom, free_bytes))
+    }
 }
 
 /// Returns whether new data must be rejected. Example: of three voters one is low and one is down. What they

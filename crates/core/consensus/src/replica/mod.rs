@@ -32,7 +32,6 @@ use tokio::time::{sleep, timeout};
 
 use crate::admin::Admin;
 use crate::health::memory::InFlight;
-use crate::health::space;
 use crate::journal::EventBatch;
 use crate::limits::{BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, LAST_TICK_WAIT, OUTCOME_WAIT};
 use crate::metrics::Metrics;
@@ -90,9 +89,9 @@ impl Replica {
             return vec![Err(error); actions.len()];
         }
 
-        // Memory is reserved for each action by itself. When it is full, a delete must pass even in a batch
-        // with new data.
-        let reservations = match self.reserve_memory(&actions, None).await {
+        // Each action gets its room by itself. During a shortage, an exit or a delete must pass even in a
+        // batch with new data.
+        let reservations = match self.reserve_room(&actions, None).await {
             Ok(reservations) => reservations,
             Err(error) => return vec![Err(error); actions.len()],
         };
@@ -155,19 +154,19 @@ impl Replica {
         // The first `?` is for the whole call, the second for the only action. The memory stays reserved
         // until the answer.
         let _reservation =
-            self.reserve_memory(actions, Some(RequestId::Client(request.id))).await?.remove(0)?;
+            self.reserve_room(actions, Some(RequestId::Client(request.id))).await?.remove(0)?;
 
         let command = request.name(&self.shared, action);
         let _traced = self.shared.traces.follow(&command, Trace::current());
         self.router.send(vec![command]).await.pop().unwrap_or(Err(ProposeError::Unknown))
     }
 
-    /// Reserves the memory that each action can add to the state. `id` is the request id, if the client chose
-    /// one.
+    /// Checks the disk space for each action, and reserves the memory that it can add to the state. `id` is the
+    /// request id, if the client chose one.
     ///
-    /// A retry of an action that has run must get its outcome, even if the memory is full now. The whole call
+    /// A retry of an action that has run must get its outcome, even during a shortage. The whole call
     /// fails if this node cannot find out whether a refused action is such a retry.
-    async fn reserve_memory(
+    async fn reserve_room(
         &self,
         actions: &[Action],
         id: Option<RequestId>,
@@ -175,7 +174,11 @@ impl Replica {
         let reserve_all = || {
             let state = self.local();
             let is_new = !id.is_some_and(|id| state.outcomes().contains(id));
-            let reserve = |action| is_new.then(|| self.shared.memory.admit(&state, action)).transpose();
+            let admit = |action| {
+                self.shared.space.admit(&state, action)?;
+                self.shared.memory.admit(&state, action)
+            };
+            let reserve = |action| is_new.then(|| admit(action)).transpose();
             Vec::from_iter(actions.iter().map(reserve))
         };
 
@@ -203,10 +206,6 @@ impl Replica {
         let variable_bytes: usize = actions.iter().map(Action::bytes).sum();
         if variable_bytes + COMMAND_FIXED_BYTES * actions.len() > BATCH_BYTES_MAX {
             return Err(ProposeError::TooLarge);
-        }
-        let needs_space = |action| !space::passes_while_short(&self.local(), action);
-        if self.shared.space.is_short() && actions.iter().any(needs_space) {
-            return Err(ProposeError::DiskLow);
         }
         if self.shared.out_of_service() {
             return Err(ProposeError::OutOfService);

@@ -24,6 +24,8 @@ impl Replica {
         let applied = *self.shared.applied.borrow();
         let digest = *self.shared.checkpoint.borrow();
         let memory = self.shared.memory.status(&self.shared.state.read());
+        let without_memory = self.shared.memory.strategies_without_room(&self.shared.state.read());
+        let without_space = self.shared.space.strategies_without_room(&self.shared.state.read());
         let up = self.shared.as_leader.voters_up.borrow().clone();
         let clocks = self.shared.as_leader.clocks.borrow().clone();
         let metrics = self.raft.metrics().borrow_watched().clone();
@@ -70,6 +72,7 @@ impl Replica {
             data_lost: self.admin.is_claimed(),
             disk_low: self.shared.space.is_low(self.shared.node),
             memory,
+            without_room: without_memory.into_iter().chain(without_space).collect(),
             disk_stall: self.shared.outcomes.disk_stall(),
             commit_pause: self.shared.outcomes.commit_pause(applied.index),
             slow_commit: self.shared.commit_time.if_slow().filter(|_| self.admin.leads()),

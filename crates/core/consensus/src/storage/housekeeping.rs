@@ -123,6 +123,7 @@ fn check_disk_space(admin: &Admin, wal: &Wal) -> bool {
 
     let is_low = match wal.disk_space() {
         Ok(space) => {
+            shared.space.set_reserve(space.reserve_bytes);
             if space.is_low() && !was_low {
                 tracing::error!(
                     available_bytes = space.available_bytes,

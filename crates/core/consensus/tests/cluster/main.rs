@@ -22,6 +22,7 @@ mod recovery;
 mod request_ids;
 mod restoring;
 mod samples;
+mod shortage;
 mod snapshots;
 mod space;
 mod storage;

@@ -119,6 +119,18 @@ pub(super) const RUNBOOKS: &[Runbook] = &[
         manual: "operations.md#memory-is-low",
     },
     Runbook {
+        code: "reserve_used_up",
+        severity: "critical",
+        meaning: "Memory or disk space is short, and a strategy has used up its part of the reserve. Its \
+                  exits are refused, and it cannot cancel a stop that its position needs.",
+        steps: &[
+            "End the shortage, which `memory_low` or `disk_low` names.",
+            "To close the strategy's positions before that, run `tenure kill-switch engage --scope \
+             strategy:NAME --flatten`.",
+        ],
+        manual: "operations.md#the-reserve-for-exits",
+    },
+    Runbook {
         code: "key_store_full",
         severity: "warning",
         meaning: "All databases together have 100,000 keys. New keys are refused, except elections and the \

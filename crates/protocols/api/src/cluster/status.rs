@@ -158,6 +158,7 @@ impl Cluster {
                     smallest_node: status.memory.smallest.0,
                     smallest_limit_bytes: status.memory.smallest_limit_bytes as u64,
                 }),
+                strategies_without_room: status.without_room.iter().map(ToString::to_string).collect(),
                 crashes_unix_ms: crashes_ms,
                 disk,
                 data_lost: status.data_lost,

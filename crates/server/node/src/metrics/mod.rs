@@ -173,6 +173,7 @@ pub(crate) mod tests {
             fault: None,
             data_lost: false,
             disk_low: false,
+            without_room: Default::default(),
             memory: consensus::MemoryStatus {
                 state_bytes: 0,
                 capacity_bytes: 0,

@@ -22,6 +22,7 @@ pub use problems::{
     RiskProblem, Stranded, can_be_closed_by_hand, day_ahead, is_entry_without_stop, risk_problems,
     stranded_by,
 };
-pub use urgency::{
-    desk_lease_behind, saves_bot_state, starts_bot, submits_exit, submits_stop, uncovers_position,
+pub use urgency::is_against_position;
+pub(crate) use urgency::{
+    desk_lease_behind, saves_bot_state, submits_stop, trades_against_position, uncovers_position,
 };
