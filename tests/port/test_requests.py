@@ -90,7 +90,6 @@ class Requests(DeskTest):
         self.assertIn("cannot listen", self.desk.command(f"lease exec grid --strategy grid --account main --exchange-port {taken} -- true").stderr)
 
     def test_risky_settings_are_warnings(self):
-        self.assertIn("no message_rate", self.port.holder.log.read_text())
         self.assertNotIn("--endpoints", self.port.holder.log.read_text())
         self.assertIn("--endpoints", Port(self, self.desk, strategy="other", TENURE_ENDPOINTS=self.desk.endpoints[0]).holder.log.read_text())
 

@@ -11,8 +11,9 @@ use domain::{Serial, Symbol};
 use futures_util::future::BoxFuture;
 use tokio::sync::broadcast;
 use venue::{
-    AmendRequest, Answer, BalanceEvent, Events, Exchange, Gate, OrderRef, Placement, Prices, RawAnswer,
-    RawRead, Read, ReadKind, Relay, ReplaceAnswer, SettingChange, StreamOfForm, UnlistedRead, Venue,
+    AmendRequest, Answer, BalanceEvent, Events, Exchange, Gate, OrderRef, OrderRoom, Placement, Prices,
+    RawAnswer, RawRead, Read, ReadKind, Relay, ReplaceAnswer, SettingChange, StreamOfForm, UnlistedRead,
+    Venue,
 };
 
 use crate::account::Account;
@@ -110,6 +111,10 @@ impl Exchange for Account {
 
     fn open_connections(&self) -> BoxFuture<'_, ()> {
         Box::pin(async {})
+    }
+
+    fn order_room(&self) -> OrderRoom {
+        OrderRoom::Ample
     }
 
     fn fills_lower_order_count(&self) -> bool {

@@ -17,13 +17,14 @@ use domain::{AccountId, Symbol, VenueId};
 use parking_lot::Mutex;
 use tokio::sync::{Mutex as AsyncMutex, MutexGuard, Notify, watch};
 use tokio::time::{Instant, timeout};
-use venue::{Exchange, Signal, UnreadableRow};
+use venue::{Exchange, OrderRoom, Signal, UnreadableRow};
 
 use crate::event_watch::EventWatch;
 use crate::limits::{
     LATE_ORDERS_MAX, LATE_ORDERS_PAUSE, OVERLOAD_ENDS_AFTER, OVERLOAD_REFUSALS_MIN, ROUND_PAUSE,
     STREAM_DROPS_MAX,
 };
+use crate::order_reserve::OrderReserve;
 use crate::shared_exchange::SharedExchange;
 
 pub(crate) struct AccountHandle {
@@ -46,6 +47,9 @@ pub(crate) struct AccountHandle {
     pub(crate) orders_to_query: Mutex<BTreeSet<OrderId>>,
     /// Request weight of the last poll of the account's stops.
     pub(crate) stop_poll_weight: AtomicU64,
+    pub(crate) order_reserve: Mutex<OrderReserve>,
+    /// Notified when an answer shows that the limits of the order count must be queried.
+    pub(crate) order_limits_needed: Notify,
     /// The term in which the account was taken over with the present key; 0 during a take-over.
     taken_over_term: AtomicU64,
     /// Orders queue for this lock while one of them probes the order count.
@@ -89,8 +93,6 @@ pub(crate) struct Faults {
 /// it ends the pause, and one order probes whether the exchange takes orders again.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct OrderCount {
-    /// Whether an answer has shown a limit reached, and the limits were not queried since.
-    pub(crate) is_reached: bool,
     /// Whether an order had its first fill since the last pause began.
     is_lowered: bool,
     /// Whether a fill has ended a pause, and the exchange has answered no order since.
@@ -147,6 +149,8 @@ impl AccountHandle {
             has_untried_cancels: AtomicBool::new(false),
             orders_to_query: Mutex::default(),
             stop_poll_weight: AtomicU64::new(0),
+            order_reserve: Mutex::default(),
+            order_limits_needed: Notify::new(),
             taken_over_term: AtomicU64::new(0),
             order_probe: AsyncMutex::default(),
             key_replaced: Notify::new(),
@@ -260,7 +264,8 @@ impl AccountHandle {
                 self.faults.lock().key.get_or_insert(TradingBlock::new(BlockCause::Key, cause));
             }
             Signal::OrderCount(pause) => {
-                self.faults.lock().order_count = OrderCount { is_reached: true, ..OrderCount::default() };
+                self.faults.lock().order_count = OrderCount::default();
+                self.order_limits_needed.notify_one();
                 self.pause(BlockCause::OrderCount, pause);
             }
             Signal::Overloaded => return self.faults.lock().overload.count_refusal(),
@@ -274,6 +279,7 @@ impl AccountHandle {
     pub(crate) fn note_first_fill(&self) {
         if self.adapter.fills_lower_order_count() {
             self.faults.lock().order_count.is_lowered = true;
+            self.order_reserve.lock().fills += 1;
         }
     }
 
@@ -295,6 +301,14 @@ impl AccountHandle {
     pub(crate) fn end_order_probe(&self, signal: Signal) {
         if matches!(signal, Signal::Healthy | Signal::Overloaded) {
             self.faults.lock().order_count.needs_probe = false;
+        }
+    }
+
+    /// Notes that the exchange has accepted an order, and so has shown its present count.
+    pub(crate) fn note_order_count(&self) {
+        self.order_reserve.lock().fills = 0;
+        if self.adapter.order_room() == OrderRoom::NeedsLimits {
+            self.order_limits_needed.notify_one();
         }
     }
 

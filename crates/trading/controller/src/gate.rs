@@ -15,7 +15,8 @@ use crate::limits::WINDOW_LEFT_MIN;
 
 impl Controller {
     /// Rejects an order if this node no longer leads in its term, if its lease is lost by now, if a kill
-    /// switch, a mode or a circuit breaker forbids it by now, or if it would arrive too late.
+    /// switch, a mode or a circuit breaker forbids it by now, if it would arrive too late, or if the rest of
+    /// the order count is kept for others.
     pub(crate) fn check_before_sending(
         &self,
         term: u64,
@@ -25,7 +26,8 @@ impl Controller {
         let present = self.check_sender(term, handle)?;
         refuse_for(&requests::reasons_against_sending(self.0.replica.local().desk(), order, present))?;
         check_contract(order, handle)?;
-        check_window(order.authorization, handle.adapter.venue().now_ms())
+        check_window(order.authorization, handle.adapter.venue().now_ms())?;
+        self.check_order_room(order, handle)
     }
 
     /// Rejects the pending amendment of an order for the same reasons as a new order.
@@ -40,7 +42,8 @@ impl Controller {
         check_window(
             order.pending_amendment().map(|amendment| amendment.authorization),
             handle.adapter.venue().now_ms(),
-        )
+        )?;
+        self.check_order_room(order, handle)
     }
 
     /// Rejects more margin unless this node may send orders of the account, and the bot may still add it.

@@ -46,6 +46,7 @@ mod lost_leases;
 mod margin;
 mod mass_cancel;
 mod notes;
+mod order_reserve;
 mod price_gap;
 mod prices;
 mod reachability;

@@ -310,7 +310,7 @@ pub const LIFT_DOUBT: Duration = Duration::from_secs(45);
 pub const FLATTEN_RULES_WAIT: Duration = Duration::from_secs(5);
 
 /// Shortest time between two queries of an account's order limits. They are queried only when the account
-/// reaches one.
+/// is busy or reaches one.
 pub const ORDER_LIMITS_PAUSE: Duration = Duration::from_secs(300);
 
 /// Pause before a report that could not be recorded is proposed again.

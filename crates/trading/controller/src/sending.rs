@@ -150,6 +150,9 @@ impl Controller {
             None => probe_if_slow(handle, handle.adapter.place(&placement, &gate)).await,
         };
         handle.time_order(began, &outcome);
+        if matches!(outcome, Outcome::Accepted(_)) {
+            handle.note_order_count();
+        }
         handle.event_watch.lock().note_order(began, &outcome);
         (self.0.observer)(Step::Answered);
 
@@ -305,6 +308,9 @@ impl Controller {
         let began = Instant::now();
         let replaced = handle.adapter.replace(&old_name, attempt, &placement, &gate).await;
         handle.time_order(began, &replaced.order);
+        if matches!(replaced.order, Outcome::Accepted(_)) {
+            handle.note_order_count();
+        }
         handle.event_watch.lock().note_order(began, &replaced.order);
         (self.0.observer)(Step::Answered);
         self.record_health(handle, Call::Order, replaced.signal);

@@ -74,13 +74,7 @@ impl Settings {
     /// warning for risky ones.
     pub async fn check(&self, client: &Client) -> Result<(), StartError> {
         let desk = configuration(client, Deadline::from_now()).await?;
-        let account = self.account_in(&desk)?;
-        if account.limits.is_none_or(|limits| limits.message_rate.is_none()) {
-            tracing::warn!(
-                account = self.account,
-                "the account has no message_rate, so one bot can use up the exchange's order count for all; set it in the desk file"
-            );
-        }
+        self.account_in(&desk)?;
 
         let list_members = async |node| Client::cluster(node).members(v1::MembersRequest {}).await;
         let members = client.call_any(list_members).await?.members;

@@ -130,6 +130,9 @@ pub trait Exchange: Queries + Relay {
     /// its pause early.
     fn fills_lower_order_count(&self) -> bool;
 
+    /// Returns the room in the account's count of orders, as the last answers have shown it.
+    fn order_room(&self) -> OrderRoom;
+
     /// Returns whether the bot has caused the rejection of its order: by its terms, or by a lack of funds.
     /// Any other rejection counts against the health of the account, so an unknown one must return false.
     fn is_fault_of_bot(&self, rejection: &Rejection) -> bool;
@@ -319,4 +322,15 @@ impl From<NotSentReason> for ReadError {
     fn from(NotSentReason(message): NotSentReason) -> Self {
         Self { message, signal: Signal::None }
     }
+}
+
+/// The room in an account's count of orders at the exchange.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OrderRoom {
+    /// The count is far below any limit.
+    Ample,
+    /// The account is busy, and its limits are unknown until [`Queries::learn_order_limits`] has run.
+    NeedsLimits,
+    /// The exchange takes `left` more orders. The last `reserve` of them are for exits and stops.
+    Limited { left: u32, reserve: u32 },
 }

@@ -49,8 +49,8 @@ pub use clock::ExchangeClock;
 pub use connect::{Connect, Endpoint, Socket};
 pub use credentials::{ApiKey, InvalidKey, KeySlot};
 pub use exchange::{
-    AmendRequest, Answer, Event, Events, Exchange, Gate, NotSentReason, OrderRef, Outcome, Placement, Prices,
-    ReadError, ReplaceAnswer, Signal, StreamOfForm, WeightBudget,
+    AmendRequest, Answer, Event, Events, Exchange, Gate, NotSentReason, OrderRef, OrderRoom, Outcome,
+    Placement, Prices, ReadError, ReplaceAnswer, Signal, StreamOfForm, WeightBudget,
 };
 pub use queries::{
     AbsenceProof, Holdings, IncomePage, LostTrades, OpenOrders, OrderLookup, OrderQuery, Queries, Read,

@@ -115,6 +115,12 @@ pub const REPLY_BYTES_MAX: usize = 8 << 20;
 /// Maximum size of the answer to a query. 200,000 open orders take some 120 MiB.
 pub const DOWNLOAD_BYTES_MAX: usize = 192 << 20;
 
+/// Count of orders from which an account's order limits are queried. Binance's lowest limit is 50.
+pub const BUSY_ORDER_COUNT: u32 = 10;
+
+/// One part in this many of an account's order limit is kept for exits and stops.
+pub const ORDER_RESERVE_PARTS: u32 = 10;
+
 /// Lifetime of an account's order limit that was queried. The exchange may raise it without notice.
 pub const ORDER_LIMIT_AGE_MAX: Duration = Duration::from_secs(3_600);
 

@@ -1,9 +1,7 @@
-//! Queries the limits of an account's order count once it has reached one, so that it pauses at the limit
-//! from then on.
+//! Queries the limits of an account's order count once it is busy or has reached one. From then on it keeps a
+//! reserve for exits, and pauses at the limit.
 //!
-//! The query is heavy and most accounts never reach a limit, so a take-over must not send it.
-
-use std::mem::take;
+//! The query is heavy, so a take-over must not send it.
 
 use tokio::time::sleep;
 use venue::ReadKind;
@@ -13,17 +11,13 @@ use crate::budget::Priority;
 use crate::limits::{ORDER_LIMITS_PAUSE, RETRY_PAUSE_MAX};
 
 impl Reconciler<'_> {
-    /// Has the adapter learn the limits after each answer that shows one reached. Never returns.
+    /// Has the adapter learn the limits whenever an answer shows that they are needed. Never returns.
     pub(super) async fn follow_order_limits(&self) {
-        let mut rounds = self.handle.rounds();
         loop {
-            rounds.next().await;
-            if !take(&mut self.handle.faults.lock().order_count.is_reached) {
-                continue;
-            }
+            self.handle.order_limits_needed.notified().await;
 
-            // The pause keeps further refusals from repeating the heavy query. After a failure it is short,
-            // and the next refusal starts another attempt.
+            // The pause keeps further answers from repeating the heavy query. After a failure it is short,
+            // and the next answer starts another attempt.
             let pause = if self.learn_order_limits().await { ORDER_LIMITS_PAUSE } else { RETRY_PAUSE_MAX };
             sleep(pause).await;
         }

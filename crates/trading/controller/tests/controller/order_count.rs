@@ -5,11 +5,14 @@
 
 use std::time::Duration;
 
-use domain::orders::Status;
+use domain::Action;
+use domain::orders::command::{OrderAction, Submit};
+use domain::orders::{OrderType, Side, Status};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use crate::harness::Harness;
+use crate::harness::{Harness, authorized_order, parse};
+use crate::prices::hold;
 use crate::symbols::within;
 
 /// Returns how many orders the exchange has refused for their count.
@@ -68,4 +71,40 @@ async fn only_one_order_probes_after_fill() {
     }
     assert_eq!(refusals(&harness).await, 2);
     within(1, "the account closes again", async || !harness.is_all_open().await).await;
+}
+
+/// The exchange allows 60 orders a day, of which 6 are the reserve.
+#[tokio::test(start_paused = true)]
+async fn last_orders_are_kept_for_exits() {
+    let mut harness = Harness::open_at(json!({"orders_per_day": 60})).await;
+    hold(&harness, "BTCUSDT", "1").await;
+
+    let mut count_placed = async |side, price: &str, stop_price: Option<&str>| {
+        let mut placed = 0;
+        loop {
+            let Action::Order(mut action) = harness.submission() else { panic!("it submits") };
+            let OrderAction::Submit(Submit { intent, .. }) = &mut *action else { panic!("it submits") };
+            (intent.side, intent.price, intent.quantity) = (side, Some(parse(price)), parse("0.001"));
+            if let Some(stop_price) = stop_price {
+                (intent.order_type, intent.stop_price) = (OrderType::StopLossLimit, Some(parse(stop_price)));
+            }
+
+            let order = authorized_order(&harness.propose(Action::Order(action)).await);
+            harness.until_status(order, &[Status::Open, Status::Rejected, Status::Denied]).await;
+            if harness.status(order).await != Status::Open {
+                return placed;
+            }
+            placed += 1;
+
+            // The account pauses after its last order.
+            if stop_price.is_some() && placed == 3 {
+                return placed;
+            }
+        }
+    };
+
+    assert_eq!(count_placed(Side::Buy, "59000", None).await, 54);
+    assert_eq!(count_placed(Side::Sell, "61000", None).await, 3, "exits take as much as they leave");
+    assert_eq!(count_placed(Side::Sell, "57900", Some("58000")).await, 3);
+    assert_eq!(refusals(&harness).await, 0);
 }

@@ -182,7 +182,7 @@ async fn ban_stops_price_requests() {
 }
 
 /// Gives the strategy a position out of the holdings.
-async fn hold(harness: &Harness, symbol: &str, quantity: &str) {
+pub(crate) async fn hold(harness: &Harness, symbol: &str, quantity: &str) {
     let adjustment = Adjustment {
         account: parse("main"),
         symbol: parse(symbol),

@@ -2,8 +2,8 @@
 //! on futures.
 //!
 //! Each accepted order has the count in a header. The limits differ between accounts, so the caller has them
-//! queried after a refusal (error -1015). From then on the account pauses *at* the limit: repeated refusals
-//! would earn the whole address a ban.
+//! queried once the account is busy, or after a refusal (error -1015). From then on it knows the room that is
+//! left, and the account pauses *at* the limit: repeated refusals would earn the whole address a ban.
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU16;
@@ -15,13 +15,25 @@ use serde::Deserialize;
 use super::refusal::PAUSE_MAX;
 use super::row::Row;
 use super::session::Session;
-use crate::exchange::ReadError;
-use crate::limits::ORDER_LIMIT_AGE_MAX;
+use crate::exchange::{OrderRoom, ReadError};
+use crate::limits::{BUSY_ORDER_COUNT, ORDER_LIMIT_AGE_MAX, ORDER_RESERVE_PARTS};
 use crate::pool::Reply;
 
-/// The known limits of one account, by the name of the header that has their count.
+/// Beginning of the names of the headers that have a count.
+const COUNT_HEADER: &str = "x-mbx-order-count-";
+
+/// The known limits and the last counts of one account, each by the name of its header.
 #[derive(Default)]
-pub(super) struct OrderLimits(Mutex<BTreeMap<String, OrderLimit>>);
+pub(super) struct OrderLimits {
+    limits: Mutex<BTreeMap<String, OrderLimit>>,
+    counts: Mutex<BTreeMap<String, Count>>,
+}
+
+/// The count in the answer to a request that was sent at `sent_ms`.
+struct Count {
+    orders: u32,
+    sent_ms: i64,
+}
 
 /// At most `orders` in each interval. Intervals begin at multiples of their length on the exchange's clock.
 struct OrderLimit {
@@ -48,19 +60,56 @@ impl Session {
         self.order_limits.learn(&rows, self.transport.clock.estimate_ms().unwrap_or_default());
         Ok(())
     }
+
+    /// See [`Exchange::order_room`](crate::Exchange::order_room).
+    pub(super) fn order_room(&self) -> OrderRoom {
+        self.order_limits.room(self.transport.clock.estimate_ms().unwrap_or_default())
+    }
 }
 
 impl OrderLimits {
     /// Replaces the known limits with those among `rows`.
     fn learn(&self, rows: &[Row], now_ms: i64) {
         let limits = rows.iter().filter_map(|row| row.parse::<LimitMessage>().ok()?.limit(now_ms));
-        *self.0.lock() = limits.collect();
+        *self.limits.lock() = limits.collect();
+    }
+
+    /// Keeps the counts of an answer, unless that to a later request has overtaken it.
+    pub(super) fn note_counts(&self, reply: &Reply, now_ms: i64) {
+        let sent_ms = reply.sent_ms(now_ms);
+        let mut counts = self.counts.lock();
+        for header in reply.headers.keys().map(|name| name.as_str()) {
+            if header.starts_with(COUNT_HEADER)
+                && counts.get(header).is_none_or(|last| last.sent_ms <= sent_ms)
+                && let Some(orders) = reply.number(header)
+            {
+                counts.insert(header.to_owned(), Count { orders, sent_ms });
+            }
+        }
+    }
+
+    /// Returns the room under the limit that is nearest to its reserve.
+    fn room(&self, now_ms: i64) -> OrderRoom {
+        let limits = self.limits.lock();
+        let counts = self.counts.lock();
+        if limits.is_empty() {
+            let is_busy = counts.values().any(|count| count.orders >= BUSY_ORDER_COUNT);
+            return if is_busy { OrderRoom::NeedsLimits } else { OrderRoom::Ample };
+        }
+
+        let rooms = limits.iter().map(|(header, limit)| {
+            let count = counts.get(header).filter(|count| now_ms < limit.interval_end_ms(count.sent_ms));
+            let left = limit.orders.saturating_sub(count.map_or(0, |count| count.orders));
+            (left, limit.orders / ORDER_RESERVE_PARTS)
+        });
+        let tightest = rooms.min_by_key(|(left, reserve)| i64::from(*left) - i64::from(*reserve));
+        tightest.map_or(OrderRoom::Ample, |(left, reserve)| OrderRoom::Limited { left, reserve })
     }
 
     /// Returns the time until the account may place orders again; `None` if the answer shows no count at its
     /// limit.
     pub(super) fn pause(&self, reply: &Reply, now_ms: i64) -> Option<Duration> {
-        let mut limits = self.0.lock();
+        let mut limits = self.limits.lock();
 
         // The exchange may raise a limit without notice, so an old one is forgotten.
         limits.retain(|_, limit| now_ms - limit.learned_ms <= ORDER_LIMIT_AGE_MAX.as_millis() as i64);
@@ -101,7 +150,7 @@ impl LimitMessage {
 
         let number = self.interval_num.get();
         let limit = OrderLimit { orders: self.limit, interval_ms: i64::from(number) * unit_ms, learned_ms };
-        Some((format!("x-mbx-order-count-{number}{letter}"), limit))
+        Some((format!("{COUNT_HEADER}{number}{letter}"), limit))
     }
 }
 
@@ -138,6 +187,22 @@ mod tests {
         assert_eq!(pause_ms(49, 13_000), None);
         assert_eq!(pause_ms(50, 13_000), Some(7_000));
         assert_eq!(pause_ms(50, 20_040), None, "the count is of the interval before");
+    }
+
+    #[test]
+    fn room_is_that_of_tightest_limit() {
+        let limits = OrderLimits::default();
+        let mut headers = HeaderMap::new();
+        headers.insert("x-mbx-order-count-10s", 48.into());
+        headers.insert("x-mbx-order-count-1d", 890.into());
+        assert_eq!(limits.room(6_000), OrderRoom::Ample);
+
+        limits.note_counts(&Reply { status: 200, headers, body: "".into(), took: Duration::ZERO }, 6_000);
+        assert_eq!(limits.room(6_000), OrderRoom::NeedsLimits);
+
+        limits.learn(&[limit(50, 10, "SECOND"), limit(1_000, 1, "DAY")], 6_000);
+        assert_eq!(limits.room(9_999), OrderRoom::Limited { left: 2, reserve: 5 });
+        assert_eq!(limits.room(10_000), OrderRoom::Limited { left: 110, reserve: 100 });
     }
 
     #[test]

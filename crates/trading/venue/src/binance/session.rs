@@ -169,6 +169,7 @@ impl Session {
 
         // This order may have been the last that the account's order limit allows.
         let now_ms = self.transport.clock.estimate_ms().unwrap_or_default();
+        self.order_limits.note_counts(&reply, now_ms);
         let signal = self.order_limits.pause(&reply, now_ms).map_or(Signal::Healthy, Signal::OrderCount);
         Answer { outcome, signal }
     }

@@ -21,8 +21,8 @@ use crate::binance::message::InvalidMessage;
 use crate::binance::session::{Session, identify};
 use crate::breaker::Purpose;
 use crate::exchange::{
-    AmendRequest, Answer, Events, Exchange, Gate, NotSentReason, OrderRef, Placement, Prices, ReadError,
-    ReplaceAnswer, StreamOfForm,
+    AmendRequest, Answer, Events, Exchange, Gate, NotSentReason, OrderRef, OrderRoom, Placement, Prices,
+    ReadError, ReplaceAnswer, StreamOfForm,
 };
 use crate::queries::ReadKind;
 use crate::settings::SettingChange;
@@ -172,6 +172,10 @@ impl Exchange for Account {
 
     fn is_fault_of_bot(&self, rejection: &Rejection) -> bool {
         errors::is_fault_of_bot(rejection)
+    }
+
+    fn order_room(&self) -> OrderRoom {
+        self.session.order_room()
     }
 
     fn fills_lower_order_count(&self) -> bool {

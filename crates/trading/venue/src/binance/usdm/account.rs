@@ -28,8 +28,8 @@ use crate::binance::message::parse_json;
 use crate::binance::session::{Session, identify};
 use crate::breaker::Purpose;
 use crate::exchange::{
-    AmendRequest, Answer, Events, Exchange, Gate, NotSentReason, OrderRef, Outcome, Placement, Prices,
-    ReadError, ReplaceAnswer, Signal, StreamOfForm,
+    AmendRequest, Answer, Events, Exchange, Gate, NotSentReason, OrderRef, OrderRoom, Outcome, Placement,
+    Prices, ReadError, ReplaceAnswer, Signal, StreamOfForm,
 };
 use crate::queries::ReadKind;
 use crate::settings::SettingChange;
@@ -358,6 +358,10 @@ impl Exchange for Account {
 
     fn is_fault_of_bot(&self, rejection: &Rejection) -> bool {
         errors::is_fault_of_bot(rejection)
+    }
+
+    fn order_room(&self) -> OrderRoom {
+        self.session.order_room()
     }
 
     fn fills_lower_order_count(&self) -> bool {
