@@ -42,7 +42,7 @@ class LostQuorum(Faults):
             # These need no leader.
             self.assertEqual(len(self.port.ok("GET openOrders")), before)
             Socket(self, self.port).subscribe()
-        self.assertIn("can miss a fill", self.port.holder.log.read_text())
+        self.assertIn("the bot gets no answer", self.port.holder.log.read_text())
         eventually(lambda: self.port.ok("POST order", MARKET))
         eventually(lambda: sum(order["status"] == "NEW" for order in self.desk.placed()) == before)
 

@@ -229,6 +229,9 @@ class Requests(DeskTest):
     def test_adopted_list_keeps_its_ids(self):
         direct = self.desk.client().ok("POST order/oco", OCO)
         ids = {"orderListId": direct["orderListId"]}
+        adjust = "position adjust --account main --strategy grid --symbol BTCUSDT --reason test --yes --by"
+        self.desk.run(f"{adjust} {OCO['quantity']}")
+        self.addCleanup(self.desk.run, f"{adjust} -{OCO['quantity']}")
         self.desk.adopt("grid", 2)
 
         self.assertCountEqual(self.port.ok("GET orderList", ids)["orders"], direct["orders"])

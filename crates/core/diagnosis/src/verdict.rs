@@ -334,6 +334,7 @@ impl<'a> AccountDesk<'a> {
                 let code = match block.cause {
                     BlockCause::Liquidation => Code::PositionLiquidated,
                     BlockCause::Settings => Code::SettingsDiffer,
+                    BlockCause::Assets => Code::AssetsDiffer,
                     _ => Code::PositionDiffers,
                 };
                 (code, block.to_string(), block.cause.remedy())

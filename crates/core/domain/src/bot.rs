@@ -17,6 +17,9 @@ pub enum BotAction {
     HandOver { lease: LeaseName, token: Token, audit: Box<Audit> },
     /// Accepts that no bot knows an unclaimed order. Answers whether the order was unclaimed.
     Acknowledge { order: OrderId, audit: Box<Audit> },
+    /// Makes an order unclaimed whose answer has never reached the bot of this grant. Answers as a renewal
+    /// does.
+    Disown { lease: LeaseName, token: Token, order: OrderId },
     /// Records that the bot of this grant has started or stopped working. Answers whether that was news.
     NoteProgress { lease: LeaseName, token: Token, progress: Progress },
 }
@@ -50,7 +53,7 @@ impl BotAction {
             }
             Self::HandOver { lease, audit, .. } => lease.as_str().len() + audit.bytes(),
             Self::Acknowledge { audit, .. } => audit.bytes(),
-            Self::NoteProgress { lease, .. } => lease.as_str().len(),
+            Self::Disown { lease, .. } | Self::NoteProgress { lease, .. } => lease.as_str().len(),
         }
     }
 
@@ -58,7 +61,10 @@ impl BotAction {
     pub fn frees_space(&self) -> bool {
         match self {
             Self::WriteState(write) => write.change.only_deletes(),
-            Self::HandOver { .. } | Self::Acknowledge { .. } | Self::NoteProgress { .. } => true,
+            Self::HandOver { .. }
+            | Self::Acknowledge { .. }
+            | Self::Disown { .. }
+            | Self::NoteProgress { .. } => true,
         }
     }
 }

@@ -308,6 +308,16 @@ pub const STOPS_DUE_UNTIL_RENEWAL: FeatureLevel = FeatureLevel(9);
 /// From this level on, a mass cancel can take the protective stops of futures accounts.
 pub const ALL_STOPS: FeatureLevel = FeatureLevel(9);
 
+/// From this level on, the leader records the prices of fees whose asset is in no symbol of the desk, the
+/// gaps in its knowledge of a venue, and the losses that restored trades show.
+pub const WHOLE_LOSSES: FeatureLevel = FeatureLevel(9);
+
+/// From this level on, a renamed strategy keeps its loss of the day.
+pub const RENAMING_KEEPS_LOSS: FeatureLevel = FeatureLevel(9);
+
+/// From this level on, a restore or a recovery refuses the idempotency keys that it may have lost.
+pub const LOST_KEYS_ARE_REFUSED: FeatureLevel = FeatureLevel(9);
+
 impl Default for FeatureLevel {
     fn default() -> Self {
         Self::UNRECORDED

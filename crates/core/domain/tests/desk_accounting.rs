@@ -5,10 +5,11 @@
 //! | `adjust Q [to=STRATEGY] [from=by_hand\|restored] [price=P]` | moves a quantity of BTCUSDT on `main`, or with `symbol=S` and `account=A` of another position |
 //! | `balance opening ASSET AMOUNT [provisional]`, `balance confirmed`, `balance transfer ASSET AMOUNT MS` | records a fact about `main` |
 //! | `balance difference ASSET [EXPECTED ACTUAL]`, `accept ID` | opens or ends a finding, accepts it |
-//! | `empty SCOPE [NAME] [keep_stops\|flatten]`, `stage SCOPE [NAME] STAGE` | engages a kill switch that cancels, records its stage |
+//! | `empty SCOPE [NAME] [keep_stops\|all_stops\|flatten]`, `stage SCOPE [NAME] STAGE` | engages a kill switch that cancels, records its stage |
 //! | `acknowledge` | accepts that `mm` has lost its stop in BTCUSDT |
+//! | `gaps [unpriced=SYMBOL] [misnamed=SYMBOL]`, `reading SYMBOL PRICE`, `loss AMOUNT DAY` | records the gaps of `sim`, a reading of its prices, a loss of `mm` |
 //! | `day N` | sets the trading day as an operator |
-//! | `show positions\|cover\|balances\|cancels\|repetitions\|orphans\|problems\|day` | prints the records |
+//! | `show positions\|cover\|balances\|cancels\|repetitions\|orphans\|problems\|day\|lows` | prints the records |
 
 use domain::desk::protection::{Cover, LostStop};
 use domain::desk::status::{self, RiskProblem, Stranded};
@@ -16,10 +17,13 @@ use domain::desk::{books, requests};
 use domain::orders::{PositionSide, TermAndTime};
 use domain::trading::balance::{BalanceEntry, Difference, Transfer};
 use domain::trading::command::{Adjustment, TradingAction};
+use domain::trading::counters::NotionalKey;
+use domain::trading::gaps::Gaps;
+use domain::trading::journal::lows;
 use domain::trading::mass_cancel::Stage;
 use domain::trading::position::Position;
 use domain::trading::suspension::Severity;
-use domain::trading::{Day, PositionKey, Total, Unassigned};
+use domain::trading::{Day, LimitKey, Owner, PositionKey, Total, Unassigned};
 use domain::{Audit, Decimal, Serial, State};
 use goldenscript::ArgumentConsumer;
 
@@ -73,6 +77,24 @@ pub(crate) fn action(
         }
         "resume" => TradingAction::Resume { subject: trading::subject(args)?, audit },
         "acknowledge" => TradingAction::AcknowledgeLostStop { position: PositionKey::of(&intent()), audit },
+        "gaps" => {
+            let mut symbols = |key| args.take_key(key).map(name).into_iter().collect();
+            let gaps = Gaps { unpriced: symbols("unpriced"), misnamed: symbols("misnamed") };
+            TradingAction::RecordGaps { venue: name("sim"), gaps, term: 1 }
+        }
+        "reading" => {
+            let prices = [(name(next(args)?), next(args)?.parse()?)].into();
+            TradingAction::RecordPrices { venue: name("sim"), venue_ms: 1_764_500_000_000, prices }
+        }
+        "loss" => {
+            let limit = LimitKey { owner: Owner::Strategy(name("mm")), symbol: None };
+            let loss = next(args)?.parse::<Decimal>()?.into();
+            TradingAction::RecordLoss {
+                key: NotionalKey { limit, quote: name("USDT") },
+                day: Day(next(args)?.parse()?),
+                loss,
+            }
+        }
         "day" => TradingAction::SetDay { day: Day(next(args)?.parse()?), audit },
         "stage" => {
             let (subject, word) = (trading::subject(args)?, next(args)?);
@@ -131,6 +153,12 @@ pub(crate) fn show(state: &State, what: &str, wall_ms: i64) -> Result<Vec<String
                     lines.push(format!("finding {}: {} {asset}", finding.id, finding.difference.amount()));
                 }
             }
+        }
+        "lows" => {
+            let entries = Vec::from_iter(desk_journal::entries(state).map(|(_, entry)| entry.clone()));
+            let losses = lows::restored_losses(state.trading(), &entries).into_iter();
+            let of_owners = losses.filter(|(key, _)| key.limit.symbol.is_none());
+            lines.extend(of_owners.map(|(key, loss)| format!("{}: greatest loss {loss}", key.limit)));
         }
         "journal" => lines = desk_journal::rows(state),
         "statement" => lines = desk_journal::statement(state, None),

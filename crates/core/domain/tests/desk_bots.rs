@@ -34,6 +34,10 @@ pub(crate) fn action(
         return Ok(BotAction::HandOver { lease, token, audit });
     }
 
+    if let Some(order) = args.take_key("disown").map(number).transpose()? {
+        return Ok(BotAction::Disown { lease, token, order: OrderId(Serial(order)) });
+    }
+
     let claimed = args.take_key("claim").map(number).transpose()?.map(|id| OrderId(Serial(id)));
     Ok(BotAction::WriteState(StateWrite {
         lease,

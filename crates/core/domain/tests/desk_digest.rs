@@ -482,6 +482,12 @@ pub(crate) const CHANGES: &[Change] = &[
     ("unassigned profit", |image| {
         _ = image.trading.profits.unassigned_today.insert(by_hand(), decimal("1").into())
     }),
+    ("unpriced symbol", |image| {
+        _ = image.trading.reconciled.gaps.entry(name("sim")).or_default().unpriced.insert(name("BTCUSDT"))
+    }),
+    ("misnamed symbol", |image| {
+        _ = image.trading.reconciled.gaps.entry(name("sim")).or_default().misnamed.insert(name("BTCUSDT"))
+    }),
     ("unpriced fee", |image| {
         _ = image.trading.profits.unpriced_fees.insert((by_hand(), name("BNB")), decimal("1").into())
     }),
@@ -887,7 +893,7 @@ pub(crate) fn no_field_is_forgotten(image: Image) {
     ) in mass_cancels
     {}
     for (_, SwitchNote { actor: _, reason: _, serial: _, wall_ms: _ }) in kills {}
-    let Reconciled { terms: _, blocks: _ } = reconciled;
+    let Reconciled { terms: _, blocks: _, gaps: _ } = reconciled;
     let Counters { positions, clocks, day: Day(_), notionals, last_trades, reported_trades: _ } = counters;
     for (PositionKey { account: _, symbol: _, position_side: _, holder: _ }, _) in positions {}
     for (LimitKey { owner: _, symbol: _ }, _) in clocks {}

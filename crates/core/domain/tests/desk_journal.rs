@@ -129,7 +129,7 @@ pub(crate) fn statement(state: &State, revision: Option<u32>) -> Vec<String> {
     lines
 }
 
-fn entries(state: &State) -> impl Iterator<Item = (Serial, &Entry)> {
+pub(crate) fn entries(state: &State) -> impl Iterator<Item = (Serial, &Entry)> {
     state.history().tail().iter().flat_map(|record| {
         let entries = if let HistoryEvent::Journal(entries) = &record.event { &entries[..] } else { &[] };
         entries.iter().map(|entry| (record.serial, entry))

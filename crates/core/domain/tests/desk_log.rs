@@ -87,9 +87,11 @@ scripts! { Script, "tests/desk_log",
     adopted_stop_is_lost
     adopted_stop_is_moved
     adoption_is_refused
+    adoption_leaves_owners_orders
     adoption_moves_no_fill
     adoption_uncovers_other_strategy
     adoption_under_mass_cancel
+    all_stops_takes_futures_stops
     archive
     assigned
     assigned_sale_keeps_its_proceeds
@@ -97,6 +99,7 @@ scripts! { Script, "tests/desk_log",
     assignment_charges_todays_share
     balances
     batches
+    blind_limit_refuses_entries
     blocks
     bot_is_missing
     breaker
@@ -112,6 +115,7 @@ scripts! { Script, "tests/desk_log",
     direct_breaker
     direct_breaker_needs_evidence
     direct_stop_stays
+    disowned_order_is_unclaimed
     doubt_spares_later_purchase
     excess_sales_are_a_problem
     exchange_overrules_bot
@@ -127,6 +131,7 @@ scripts! { Script, "tests/desk_log",
     exits_exceed_the_position
     exits_keep_failing
     external
+    fee_is_priced_outside_desk
     fees_in_third_asset
     finding_in_foreign_asset
     flatten_futures
@@ -206,6 +211,7 @@ scripts! { Script, "tests/desk_log",
     mass_cancel
     message_rate
     misnamed_asset
+    misnamed_asset_refuses_entries
     narrowest_long_only_decides
     nodes_differ
     oco_counts_once
@@ -228,6 +234,7 @@ scripts! { Script, "tests/desk_log",
     renamed_futures_strategy_keeps_stop
     renamed_spot_strategy_gets_fill
     renamed_spot_strategy_keeps_stop
+    renamed_strategy_keeps_its_loss
     replace
     reported_prices
     reports
@@ -238,6 +245,7 @@ scripts! { Script, "tests/desk_log",
     restore_ends_flatten
     restore_invents_no_loss
     restore_keeps_final_revision
+    restore_refuses_lost_keys
     restore_skips_lost_revisions
     restored
     restored_gain_stays_in_its_day
@@ -254,6 +262,7 @@ scripts! { Script, "tests/desk_log",
     restored_stop_is_kept
     restored_stop_keeps_strategy
     restored_trades_return
+    restored_trades_show_the_low
     restored_trailing_stop_hides_no_loss
     restored_trailing_stop_is_a_stop
     restored_trailing_stop_is_successor
@@ -1029,7 +1038,7 @@ impl Script {
             }
             Some("adoption" | "late_adoption") => {
                 let mut adoption = adoption_by("mm");
-                adoption::select_for_adoption(self.state.desk(), &mut adoption, None);
+                let left_out = adoption::select_for_adoption(self.state.desk(), &mut adoption, None);
                 if what == Some("late_adoption") {
                     let stops = self.state.orders().iter().filter(|order| order.venue_stop_id().is_some());
                     adoption.orders = stops.map(|stop| stop.id).collect();
@@ -1039,6 +1048,10 @@ impl Script {
                     "orders [{}]",
                     Vec::from_iter(adoption.orders.iter().map(ToString::to_string)).join(", ")
                 ));
+
+                // The warnings are those of an operator who names the rest too.
+                lines.extend(left_out.doubtful.iter().map(|order| format!("order {order} must be named")));
+                adoption.orders.extend(left_out.doubtful);
                 lines.extend(
                     adoption::adoption_warnings(self.state.desk(), &adoption)
                         .iter()

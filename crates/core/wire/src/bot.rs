@@ -42,6 +42,11 @@ pub(crate) fn message(action: &BotAction) -> Kind {
         BotAction::Acknowledge { order, audit } => {
             Kind::AcknowledgeOrder(log::AcknowledgeOrder { order: order.0.0, audit: Some((&**audit).into()) })
         }
+        BotAction::Disown { lease, token, order } => Kind::DisownOrder(log::DisownOrder {
+            lease: lease.to_lean_string(),
+            token: token.as_u64(),
+            order: order.0.0,
+        }),
         BotAction::NoteProgress { lease, token, progress } => Kind::NoteProgress(log::NoteProgress {
             lease: lease.to_lean_string(),
             token: token.as_u64(),
@@ -73,6 +78,14 @@ pub(crate) fn hand_over_of(
         lease: lease_name_of("HandOver.lease", &lease)?,
         token: token_of("HandOver.token", token)?,
         audit: audit_of("HandOver.audit", audit)?,
+    })))
+}
+
+pub(crate) fn disowning_of(message: &log::DisownOrder) -> Result<Action, DecodeError> {
+    Ok(Action::Bot(Box::new(BotAction::Disown {
+        lease: lease_name_of("DisownOrder.lease", &message.lease)?,
+        token: token_of("DisownOrder.token", message.token)?,
+        order: order_of(message.order),
     })))
 }
 

@@ -293,6 +293,7 @@ impl TryFrom<kind::Action> for Action {
             kind::Action::WriteState(write) => bot::write_of(write)?,
             kind::Action::HandOver(hand_over) => bot::hand_over_of(hand_over)?,
             kind::Action::AcknowledgeOrder(acknowledgement) => bot::acknowledgement_of(acknowledgement)?,
+            kind::Action::DisownOrder(message) => bot::disowning_of(&message)?,
             kind::Action::NoteProgress(note) => bot::progress_note_of(&note)?,
 
             kind::Action::Configure(log::Configure { configuration, tag, audit, expected }) => {
@@ -346,6 +347,8 @@ impl TryFrom<kind::Action> for Action {
             kind::Action::RecordFutures(record) => trading(crate::trading::futures::action_of(record)?),
             kind::Action::EngageDelayed(switch) => trading(TradingAction::EngageDelayed(switch.try_into()?)),
             kind::Action::RecordPrices(reading) => trading(market::reading_of(reading)?),
+            kind::Action::RecordGaps(record) => trading(crate::trading::gaps::action_of(record)?),
+            kind::Action::RecordLoss(record) => trading(crate::trading::gaps::loss_of(record)?),
             kind::Action::CountRejection(order) => {
                 trading(TradingAction::CountRejection(OrderId(Serial(order))))
             }

@@ -79,7 +79,7 @@ fn unclaimed(state: &State, id: OrderId, position: &PositionKey) -> v1::TradingN
         None => ("has traded; tell the bot of it, unless the trade is undone", acknowledge),
     };
     let what = format!(
-        "the bot of {} has ended before it saved order {id}, so its successor may not know it, and only exits pass there; the order {effect}",
+        "the bot of {} has missed the answer to order {id}, or has ended before it saved it, so only exits pass there; the order {effect}",
         named(position)
     );
     note(Code::OrdersUnclaimed, id, what, next)

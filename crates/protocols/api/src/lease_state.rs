@@ -117,11 +117,16 @@ pub(crate) async fn write(
     request: v1::WriteStateRequest,
     wall_ms: i64,
 ) -> Result<v1::WriteStateResponse, Status> {
+    let disowned = request.disowned_order_id.map(|id| OrderId(Serial(id)));
     let write = parse_write(request, wall_ms)?;
     let lease = write.lease.clone();
+    let action = match disowned {
+        Some(order) => BotAction::Disown { lease: write.lease, token: write.token, order },
+        None => BotAction::WriteState(write),
+    };
     require_state_level(replica, STATE).await?;
 
-    let outcome = propose_refusable(replica, id, Action::Bot(Box::new(BotAction::WriteState(write)))).await?;
+    let outcome = propose_refusable(replica, id, Action::Bot(Box::new(action))).await?;
     match &outcome.answer {
         Answer::Lease { granted: true, .. } => {
             Ok(v1::WriteStateResponse { header: Some(header(replica, &outcome)) })
@@ -148,6 +153,7 @@ fn parse_write(request: v1::WriteStateRequest, wall_ms: i64) -> Result<StateWrit
         clear,
         reason,
         claimed_order_ids,
+        disowned_order_id,
         request_id: _,
     } = request;
     let lease = lease_name(&name)?;
@@ -159,6 +165,11 @@ fn parse_write(request: v1::WriteStateRequest, wall_ms: i64) -> Result<StateWrit
         let count = claimed_order_ids.len();
         faults
             .add_error("claimed_order_ids", format!("{count} ids exceed the limit of {CLAIMED_ORDERS_MAX}"));
+    }
+    if disowned_order_id.is_some()
+        && (clear || guard.is_some() || !entries.is_empty() || !claimed_order_ids.is_empty())
+    {
+        faults.add_error("disowned_order_id", "needs a request of its own");
     }
     faults.into_result(Reason::Invalid)?;
 

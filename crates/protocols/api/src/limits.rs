@@ -192,3 +192,6 @@ pub const CUT_OFF_MS: u64 = 15_000;
 
 /// Number of entries in a page of the journal. A fill has three rows, so a page has about a megabyte.
 pub const JOURNAL_PAGE_ENTRIES: usize = 2000;
+
+/// Longest wait for an exchange's names of the assets in a new desk. It is well within a client's deadline.
+pub const ASSET_CHECK_TIMEOUT: Duration = Duration::from_secs(2);

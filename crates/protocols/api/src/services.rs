@@ -30,7 +30,7 @@ pub struct Services {
 impl Services {
     pub fn new(gate: &Gate, replica: &Replica, wall_ms: &WallClock, local: Arc<dyn LocalNode>) -> Self {
         let orders = Orders::new(replica.clone(), wall_ms.clone());
-        let config = Config::new(replica.clone(), wall_ms.clone());
+        let config = Config::new(replica.clone(), wall_ms.clone()).with_exchanges_of(local.clone());
         let accounts = Accounts::new(replica.clone(), wall_ms.clone());
         let cluster = Cluster::new(replica.clone(), wall_ms.clone(), local.clone());
         Self {

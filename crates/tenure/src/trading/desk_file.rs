@@ -106,7 +106,7 @@ impl DeskFile {
     pub fn warnings(&self) -> Vec<String> {
         let desk: v1::Configuration = self.desk.clone().into();
 
-        // The cluster accepts other kinds, so that a desk can be configured before the adapter is installed.
+        // A direct account needs no adapter, so the cluster accepts any kind for it.
         let kinds = domain::VenueKind::KNOWN.map(|(kind, _)| kind);
         let unknown = desk
             .venues

@@ -128,7 +128,7 @@ names! {
     TRADING_ACTIONS, trading_action_name, TradingAction, "Trading::",
     [
         Configure, SetKillSwitch, KillAndCancel, AdvanceMassCancel, SetMode, SetBreaker, TurnBreaker, RecordLedger, RecordPrice,
-        RecordPrices, Journal, EngageDelayed, CountRejection, Suspend, Resume, RecordReads,
+        RecordPrices, Journal, EngageDelayed, CountRejection, Suspend, Resume, RecordReads, RecordGaps, RecordLoss,
         RecordReconciled, SetBlock, RecordBalance, AcceptFinding, AdjustPosition, AcknowledgeLostStop, RollDay, SetDay, RecordFutures, EndFlatten
     ]
 }

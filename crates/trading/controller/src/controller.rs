@@ -21,7 +21,7 @@ use domain::trading::command::TradingAction;
 use domain::trading::venue::Market;
 use domain::trading::{BlockCause, TradingBlock};
 use domain::{AccountId, Audit, VenueId, level};
-use futures_util::future::{join3, join4};
+use futures_util::future::{join, join3, join4};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use observe::Distribution;
@@ -248,6 +248,7 @@ impl Controller {
                 biased;
                 () = self.wait_until_deposed(term) => tracing::info!(term, "another node takes over the accounts"),
                 _ = join3(self.lead_accounts(term), self.block_unserved_accounts(term), self.log_stages()) => {}
+                _ = join(self.log_gaps(term), self.log_restored_losses(term)) => {}
             }
 
             // Only a leader keeps these up to date.

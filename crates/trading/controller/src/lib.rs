@@ -20,6 +20,7 @@
 //! | [`duplicates`] | reports that the answer to an order and its events have in common |
 //! | [`event_watch`], [`identity`] | whether the event stream delivers; whether a key belongs to its account |
 //! | [`breaker`], [`reachability`], [`keys`], [`giving_way`] | the circuit breaker; whether this node can trade, and the hand-over if it cannot |
+//! | [`gaps`], [`restored_losses`], [`order_reserve`] | missing prices and misnamed assets in the log; the day's loss after a restore; the end of the order count |
 //! | [`prices`], [`rules`], [`rule_differences`], [`notes`] | market prices; rules of symbols, and where the desk differs; observations for `tenure status` |
 //! | [`relay`], [`margin`] | reads, balance events and added margin for the exchange ports of bots |
 //! | [`limits`] | every limit, with its reason |
@@ -35,6 +36,7 @@ pub mod controller;
 mod countdown;
 mod duplicates;
 mod event_watch;
+mod gaps;
 mod gate;
 mod giving_way;
 mod identity;
@@ -53,6 +55,7 @@ mod reachability;
 mod reconciler;
 mod recorder;
 mod relay;
+mod restored_losses;
 mod rule_differences;
 mod rules;
 mod sending;

@@ -211,6 +211,15 @@ pub const PRICE_RETRY_PAUSE: Duration = Duration::from_secs(2);
 /// Time after which an overdue reading of prices is a problem. With the interval it is below 10 s.
 pub const PRICES_OVERDUE_MAX: Duration = Duration::from_millis(4_500);
 
+/// Time after which loss limits refuse entries for an overdue reading. It is shorter, so that the log has
+/// this before the problem is shown.
+pub const BLIND_AFTER: Duration = Duration::from_millis(3_500);
+
+/// Pause between two searches for the losses of restored trades, until the day of the restore ends. The first
+/// holds while the kill switch of the restore is engaged: the search must end before an operator releases it.
+pub const RECOVERING_LOSSES_PAUSE: Duration = Duration::from_millis(50);
+pub const RESTORED_LOSSES_PAUSE: Duration = Duration::from_secs(10);
+
 /// Pause before a query that failed, or that left fills missing, is repeated. It doubles each time.
 pub const RETRY_PAUSE: Duration = Duration::from_millis(500);
 pub const RETRY_PAUSE_MAX: Duration = Duration::from_secs(5);

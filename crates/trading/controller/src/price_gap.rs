@@ -12,7 +12,7 @@ use domain::trading::{LimitKey, PositionKey, Trading};
 use tokio::time::Instant;
 use venue::{Prices, ReadError};
 
-use crate::limits::PRICES_OVERDUE_MAX;
+use crate::limits::{BLIND_AFTER, PRICES_OVERDUE_MAX};
 
 /// The prices of one exchange that are missing.
 #[derive(Clone, Default)]
@@ -20,6 +20,8 @@ pub(crate) struct PriceGap {
     term: u64,
     /// The time from which a reading has been due without arriving.
     due_since: Option<Instant>,
+    /// Whether a reading has arrived in that term.
+    has_reading: bool,
     /// The error of the last request, if it has failed.
     error: Option<String>,
     /// The symbols that the last reading has left out.
@@ -42,10 +44,17 @@ impl PriceGap {
         match answer {
             Ok(prices) => {
                 asked.retain(|symbol| !prices.by_symbol.contains_key(symbol));
-                *self = Self { term: self.term, omitted: asked, ..Self::default() };
+                *self = Self { term: self.term, has_reading: true, omitted: asked, ..Self::default() };
             }
             Err(error) => self.error = Some(error.to_string()),
         }
+    }
+
+    /// Returns whether a symbol lacks its price; `None` while that is not known in this term.
+    pub(crate) fn lacks(&self, symbol: &Symbol, term: u64) -> Option<bool> {
+        let is_overdue = self.due_since.is_some_and(|since| since.elapsed() >= BLIND_AFTER);
+        (self.term == term && (is_overdue || self.has_reading))
+            .then(|| is_overdue || self.omitted.contains(symbol))
     }
 
     /// Returns why the limits of an account at this exchange lack prices in a term; `None` if they lack none.
@@ -64,9 +73,15 @@ impl PriceGap {
 
         // A desk can list symbols that have never traded. Their lack of a price matters only once there is a
         // position.
-        let mut unpriced = trading.counters.positions.keys().filter(|key| self.omitted.contains(&key.symbol));
-        let unpriced = unpriced.find(|key| is_under_priced_limit(trading, account, key))?;
-        Some(format!("the exchange gives none for {}", unpriced.symbol))
+        let held =
+            trading.counters.positions.keys().filter(|key| is_under_priced_limit(trading, account, key));
+        let fees = trading.profits.unpriced_fees.keys();
+        let fees = fees.filter(|(key, _)| key.account == account.id && has_loss_limit(trading, key));
+
+        let of_fees = fees.flat_map(|(key, asset)| trading.symbols_of_fee(key, asset));
+        let unpriced =
+            held.map(|key| key.symbol.clone()).chain(of_fees).find(|it| self.omitted.contains(it))?;
+        Some(format!("the exchange gives none for {unpriced}"))
     }
 }
 
@@ -86,6 +101,11 @@ fn is_under_priced_limit(trading: &Trading, account: &Account, position: &Positi
     let keys = LimitKey::all(&account.id, position.holder.strategy(), &position.symbol);
     let mut limits = keys.filter_map(|key| trading.configuration.limits(&key));
     limits.any(|limits| limits.daily_loss_max.is_some() || needs_price(limits, account))
+}
+
+fn has_loss_limit(trading: &Trading, position: &PositionKey) -> bool {
+    let keys = LimitKey::all(&position.account, position.holder.strategy(), &position.symbol);
+    keys.filter_map(|key| trading.configuration.limits(&key)).any(|limits| limits.daily_loss_max.is_some())
 }
 
 /// Returns whether an account, or a strategy on it, has a limit that needs a price for new orders.

@@ -2,8 +2,9 @@
 //! its mark price.
 //!
 //! The leader queries each exchange every 5 s. It records a price only if the logged one is old, or off by
-//! more than the symbol's tolerance. An exchange that does not answer must never stop trading: its last price
-//! counts until there is a newer one, and `status` warns of the limits that rest on it.
+//! more than the symbol's tolerance. An exchange that does not answer must never stop an exit: its last price
+//! counts until there is a newer one, `status` warns of the limits that rest on it, and loss limits refuse
+//! entries.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -104,8 +105,7 @@ impl Controller {
 
         let configuration = state.trading().configuration.clone();
         let position_symbols = symbols_with_positions(&state, venue);
-        let counts_fees = state.level() >= level::RISK_RULES;
-        let fee_symbols = if counts_fees { state.trading().fee_symbols(venue) } else { BTreeSet::new() };
+        let fee_symbols = fee_symbols(&state, venue);
         drop(state);
 
         if exchange.kind_conflict(&configuration).is_some() {
@@ -170,9 +170,20 @@ impl Controller {
     }
 }
 
+/// Returns the symbols that give fees their prices, as far as the feature level can record them.
+pub(crate) fn fee_symbols(state: &State, venue: &VenueId) -> BTreeSet<Symbol> {
+    let trading = state.trading();
+    let mut symbols = trading.fee_symbols(venue);
+    symbols.retain(|symbol| match trading.configuration.instrument(venue, symbol) {
+        Some(_) => state.level() >= level::RISK_RULES,
+        None => state.level() >= level::WHOLE_LOSSES,
+    });
+    symbols
+}
+
 /// Returns the symbols in which an account of this venue has a position or a finding; none at a feature level
 /// that does not value positions.
-fn symbols_with_positions(state: &State, venue: &VenueId) -> BTreeSet<Symbol> {
+pub(crate) fn symbols_with_positions(state: &State, venue: &VenueId) -> BTreeSet<Symbol> {
     let mut symbols = BTreeSet::new();
     if state.level() < level::POSITIONS {
         return symbols;

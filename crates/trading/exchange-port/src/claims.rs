@@ -1,8 +1,7 @@
-//! The port of a bot with state files: saves them before an order, and claims the unclaimed orders that a
-//! query shows.
+//! Saves a bot's state files before an order, and claims the unclaimed orders that the bot is shown.
 //!
-//! An order is *unclaimed* if an earlier bot has ended before its files held the order. Only an order's own
-//! grant can add it to those, so the port reads them once.
+//! An order is *unclaimed* if an earlier bot has ended before its files held the order, or if the port has
+//! disowned it. Only an order's own grant can add it to those, so the port reads them once.
 //!
 //! To *claim* an order is to record in the cluster that the bot knows of it. An *entry* adds to a position,
 //! and an *exit* reduces it.
@@ -69,21 +68,38 @@ impl Port {
         ))
     }
 
-    /// Reads the ids of the orders that earlier bots have left unclaimed. Only a bot with state files has
-    /// any.
+    /// Reads the ids of the orders that earlier bots have left unclaimed.
     pub(crate) async fn load_unclaimed(&self) -> Result<(), Error> {
-        if self.files.is_some() {
-            let request =
-                v1::ReadStateRequest { name: self.settings.lease.clone(), limit: 1, ..Default::default() };
-            let state = self.client.read_state(request).await?;
-            *self.unclaimed.lock() = state.unclaimed_order_ids.into_iter().collect();
+        let request =
+            v1::ReadStateRequest { name: self.settings.lease.clone(), limit: 1, ..Default::default() };
+        match self.client.read_state(request).await {
+            Ok(state) => *self.unclaimed.lock() = state.unclaimed_order_ids.into_iter().collect(),
+            // A bot without state files also runs at a feature level that has no state.
+            Err(error) if self.files.is_none() && error.is_permanent() => {}
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+
+    /// Has the cluster list an order as unclaimed, because the bot has not learnt of it.
+    pub(crate) async fn disown(&self, id: u64) -> Result<(), Error> {
+        let request = v1::WriteStateRequest { disowned_order_id: Some(id), ..Default::default() };
+        self.write_claims(request, Deadline::from_now()).await?;
+
+        // The bot can have got the order meanwhile, and its claim has then come too early.
+        if !self.unclaimed.lock().contains(&id) {
+            let request = v1::WriteStateRequest { claimed_order_ids: vec![id], ..Default::default() };
+            self.write_claims(request, Deadline::from_now()).await?;
         }
         Ok(())
     }
 
     /// Claims the unclaimed orders in the answer to a query. After a failure the next query does it.
     pub(crate) async fn claim_shown(&self, answer: &Value, deadline: Deadline) {
-        let Some(files) = &self.files else { return };
+        if self.files.is_none() && self.unclaimed.lock().is_empty() {
+            return;
+        }
+
         let mut shown = Vec::new();
         collect_ids(answer, &mut shown);
         shown.sort_unstable();
@@ -93,30 +109,48 @@ impl Port {
         // The next save of the files then claims it.
         let is_news = |id: &u64| self.view.is_undelivered(*id) && !self.answered_by_query.lock().contains(id);
         let answered = Vec::from_iter(shown.iter().copied().filter(is_news));
-        if !answered.is_empty() {
+        if let Some(files) = self.files.as_ref().filter(|_| !answered.is_empty()) {
             files.note_answer(answered.clone()).await;
             self.answered_by_query.lock().extend(answered);
         }
 
-        // An order of an earlier bot is claimed at once, because this bot now sees it.
-        let claimed_order_ids =
-            Vec::from_iter(shown.into_iter().filter(|id| self.unclaimed.lock().contains(id)));
-        if claimed_order_ids.is_empty() {
+        self.claim(shown, deadline).await;
+    }
+
+    /// Claims those of these orders that are unclaimed, because the bot now sees them.
+    pub(crate) async fn claim(&self, mut orders: Vec<u64>, deadline: Deadline) {
+        orders.retain(|id| self.unclaimed.lock().remove(id));
+        if orders.is_empty() {
             return;
         }
 
-        let request = &v1::WriteStateRequest {
-            name: self.settings.lease.clone(),
-            token: self.token,
-            claimed_order_ids,
-            request_id: request_id(),
-            ..Default::default()
-        };
-        let write = |node| async move { Client::leases(node).write_state(request.clone()).await };
-        if self.client.call_until(deadline.retry_deadline, deadline.limit, write).await.is_ok() {
-            tracing::info!(orders = ?request.claimed_order_ids, "the bot has been shown orders of its predecessor");
-            self.unclaimed.lock().retain(|id| !request.claimed_order_ids.contains(id));
+        // If the bot disconnects, this future is dropped, and the orders are unclaimed again.
+        let mut pending = PendingClaim { port: self, orders };
+        let request =
+            v1::WriteStateRequest { claimed_order_ids: pending.orders.clone(), ..Default::default() };
+        if self.write_claims(request, deadline).await.is_ok() {
+            let orders = std::mem::take(&mut pending.orders);
+            tracing::info!(?orders, "the bot has been shown orders that it did not know");
         }
+    }
+
+    async fn write_claims(&self, claims: v1::WriteStateRequest, deadline: Deadline) -> Result<(), Error> {
+        let name = self.settings.lease.clone();
+        let request = &v1::WriteStateRequest { name, token: self.token, request_id: request_id(), ..claims };
+        let write = |node| async move { Client::leases(node).write_state(request.clone()).await };
+        self.client.call_until(deadline.retry_deadline, deadline.limit, write).await.map(drop)
+    }
+}
+
+/// Orders whose claim has no answer yet. Those that are left at its end stay unclaimed.
+struct PendingClaim<'a> {
+    port: &'a Port,
+    orders: Vec<u64>,
+}
+
+impl Drop for PendingClaim<'_> {
+    fn drop(&mut self) {
+        self.port.unclaimed.lock().extend(&self.orders);
     }
 }
 

@@ -2,7 +2,8 @@
 //! was unknown and the bot got no answer, or the bot got a refusal while a node that hung still has a copy of
 //! the request.
 //!
-//! No bot manages such an order, so the port cancels it as soon as it sees it.
+//! No bot manages such an order, so the port cancels it as soon as it sees it. If it has fills, it stays
+//! unclaimed until the bot is shown it.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -72,22 +73,31 @@ impl Port {
             "the bot has not learnt of this order; canceling it if it is open"
         );
 
+        self.unclaimed.lock().insert(id);
         let port = self.clone();
         tokio::spawn(async move {
-            if let Err(error) = repeat_cancel(id, || port.send_cancel(id, Deadline::from_now())).await {
+            if let Err(error) = repeat(id, || port.send_cancel(id, Deadline::from_now())).await {
                 tracing::error!(
                     order = id,
                     %error,
                     "cannot cancel an order that the bot does not know of; cancel it with `tenure order cancel`"
                 );
             }
+
+            if let Err(error) = repeat(id, || port.disown(id)).await {
+                tracing::error!(
+                    order = id,
+                    %error,
+                    "cannot list an order as unclaimed; compare the bot's position with `tenure position list`"
+                );
+            }
         });
     }
 }
 
-/// Sends a cancel until the cluster takes it. Fails once the lease is lost, or at any other permanent
-/// refusal.
-async fn repeat_cancel<T, F>(order: u64, send: impl Fn() -> F) -> Result<(), Error>
+/// Sends a request about an order until the cluster takes it. Fails once the lease is lost, or at any other
+/// permanent refusal.
+async fn repeat<T, F>(order: u64, send: impl Fn() -> F) -> Result<(), Error>
 where
     F: Future<Output = Result<T, Error>>,
 {
@@ -97,7 +107,7 @@ where
             Ok(_) => return Ok(()),
             Err(error) if error.is_lease_lost() || error.is_permanent() => return Err(error),
             Err(error) if !has_warned => {
-                tracing::warn!(order, %error, "the cluster has not taken the cancel; retrying");
+                tracing::warn!(order, %error, "the cluster has not taken a request about a disowned order; retrying");
                 has_warned = true;
             }
             Err(_) => {}
@@ -123,7 +133,7 @@ mod tests {
             Some(reason) => ready(Err(reason.status("why").into())),
             None => ready(Ok(())),
         };
-        repeat_cancel(1, send).await.err()?.reason()
+        repeat(1, send).await.err()?.reason()
     }
 
     #[tokio::test(start_paused = true)]

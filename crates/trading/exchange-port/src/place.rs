@@ -148,10 +148,13 @@ impl Port {
         let groups = Vec::from_iter(accepted);
 
         // From now on a change of the bot's state files can contain these orders.
+        let orders = Vec::from_iter(groups.iter().flat_map(|group| group.orders()).map(|order| order.id));
         if let Some(files) = self.files.as_ref().filter(|_| !groups.is_empty()) {
-            let orders = Vec::from_iter(groups.iter().flat_map(|group| group.orders()).map(|order| order.id));
-            files.note_answer(orders).await;
+            files.note_answer(orders.clone()).await;
         }
+
+        // A retry can get an order that was disowned.
+        self.claim(orders, Deadline::from_now()).await;
         groups.into_iter().for_each(|group| self.view.note_delivered(group));
     }
 
@@ -242,10 +245,7 @@ impl Port {
                 self.await_exchange(id, placement).await
             }
             Ok(Commit::Unknown) => {
-                tracing::error!(
-                    key,
-                    "unknown whether the cluster has the order; the bot gets no answer, and can miss a fill"
-                );
+                tracing::error!(key, "unknown whether the cluster has the order; the bot gets no answer");
 
                 // The bot's request ends now. The symbol stays locked until the cluster answers.
                 answer.send_replace(Some(Outcome::Unknown));

@@ -161,8 +161,8 @@ impl Replica {
         self.router.send(vec![command]).await.pop().unwrap_or(Err(ProposeError::Unknown))
     }
 
-    /// Checks the disk space for each action, and reserves the memory that it can add to the state. `id` is the
-    /// request id, if the client chose one.
+    /// Checks the disk space for each action, and reserves the memory that it can add to the state. `id` is
+    /// the request id, if the client chose one.
     ///
     /// A retry of an action that has run must get its outcome, even during a shortage. The whole call
     /// fails if this node cannot find out whether a refused action is such a retry.

@@ -132,10 +132,11 @@ pub(super) const RUNBOOKS: &[Runbook] = &[
     Runbook {
         code: "prices_missing",
         severity: "warning",
-        meaning: "The leader gets no market prices. Limits use the last one, so the daily loss limit can \
-                  miss a loss.",
+        meaning: "The leader gets no market prices. Limits use the last one. A daily loss limit that lacks \
+                  the price of a position or a fee refuses entries.",
         steps: &[
-            "To open no more positions meanwhile, run `tenure stop --scope account:NAME`.",
+            "If it names the symbol of a fee, add symbols to the desk file that lead from the fee's asset to \
+             the quote asset.",
             "Check that the exchange still lists each symbol in which the account has a position. A direct \
              account on another exchange needs a bridge for its prices.",
         ],
@@ -183,8 +184,8 @@ pub(super) const RUNBOOKS: &[Runbook] = &[
     Runbook {
         code: "venue_kind_unknown",
         severity: "warning",
-        meaning: "A venue has a `kind` for which Tenure has no adapter. Its orders are sent as to Binance \
-                  Spot.",
+        meaning: "An earlier version has stored a venue with a `kind` for which Tenure has no adapter. Its \
+                  orders are sent as to Binance Spot.",
         steps: &[
             "Set `kind` to `binance-spot` or `binance-usdm` in the desk file. For any other exchange, use \
              a direct account.",
@@ -195,7 +196,7 @@ pub(super) const RUNBOOKS: &[Runbook] = &[
         code: "assets_differ",
         severity: "warning",
         meaning: "The desk file and the exchange have different names for an asset of a symbol, so its \
-                  fills are booked under the wrong name.",
+                  fills are booked under the wrong name. The accounts at that venue take only exits.",
         steps: &[
             "Copy `base` and `quote` from `tenure desk symbols VENUE SYMBOL` into the desk file. Applying \
              it moves the fills.",

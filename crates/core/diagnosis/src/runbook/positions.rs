@@ -189,8 +189,8 @@ pub(super) const RUNBOOKS: &[Runbook] = &[
         code: "fees_left_out",
         severity: "note",
         meaning: "Fees were paid in an asset without a price, so they do not count towards \
-                  `daily_loss_max`.",
-        steps: &["Add a symbol that prices the asset to the desk file, such as BNBUSDT."],
+                  `daily_loss_max` yet.",
+        steps: &["Wait for the leader's next reading. At a venue that it does not read, add a bridge."],
         manual: "desk.md#daily-limits",
     },
 ];

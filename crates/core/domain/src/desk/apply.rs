@@ -159,6 +159,13 @@ fn dispatch_trading(desk: &mut DeskMut<'_>, action: TradingAction) -> Result<Tra
         TradingAction::RecordPrices { venue, venue_ms, prices } => {
             books::record_prices(desk, &venue, venue_ms, &prices)
         }
+        TradingAction::RecordGaps { term, .. } if term != desk.at.term => TradingAnswer::Stale,
+        TradingAction::RecordGaps { venue, gaps, .. } => {
+            TradingAnswer::Switched(desk.trading.record_gaps(venue, gaps))
+        }
+        TradingAction::RecordLoss { key, day, loss } => {
+            TradingAnswer::Switched(desk.trading.record_loss(key, day, loss))
+        }
         TradingAction::CountRejection(order) => requests::count_rejection(desk, order),
         TradingAction::RollDay(day) => {
             // Only an operator can set the day back.
@@ -199,6 +206,7 @@ pub(crate) fn follow_leases(desk: &mut DeskMut<'_>, changed: &BTreeSet<Key>, end
 pub(crate) fn follow_epoch(desk: &mut DeskMut<'_>, wall_ms: i64) {
     controls::begin_recovery(desk);
     journal::note_restore(desk, wall_ms);
+    order_store::refuse_lost_keys(desk, wall_ms, |_| true);
     // The bots must come back to a recovered cluster, and get the whole delay for it.
     bots::update_lease_timers(desk, GrantEnd::Ordinary);
 }

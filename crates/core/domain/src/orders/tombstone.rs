@@ -47,7 +47,8 @@ pub struct Tombstone {
     pub until: Option<LogTime>,
 }
 
-/// A strategy's *watermark* is the newest timestamp among its evicted keys. An unknown key at or below it may
+/// A strategy's *watermark* is the newest timestamp among its evicted keys, or the time of a restore or a
+/// recovery. An unknown key at or below it may
 /// have been used, and is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Watermark {
@@ -141,11 +142,16 @@ impl Tombstones {
 
             // The watermark takes the tombstone's place: it refuses the key for at least as long.
             let (strategy, _) = key;
-            self.watermarks_touched.note(&strategy);
-            let watermark = self.watermarks.entry(strategy).or_insert(Watermark { made_ms, until });
-            watermark.made_ms = watermark.made_ms.max(made_ms);
-            watermark.until = watermark.until.max(until);
+            self.raise_watermark(strategy, Watermark { made_ms, until });
         }
+    }
+
+    /// Raises the watermark of a strategy to at least this one.
+    pub(crate) fn raise_watermark(&mut self, strategy: StrategyId, least: Watermark) {
+        self.watermarks_touched.note(&strategy);
+        let watermark = self.watermarks.entry(strategy).or_insert(least);
+        watermark.made_ms = watermark.made_ms.max(least.made_ms);
+        watermark.until = watermark.until.max(least.until);
     }
 
     /// Removes expired tombstones. Their keys have long been rejected by their age.

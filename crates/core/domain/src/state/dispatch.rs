@@ -182,6 +182,9 @@ impl State {
             BotAction::Acknowledge { order, audit } => {
                 bots::acknowledge_order(&mut self.desk_mut(at), order, *audit)
             }
+            BotAction::Disown { lease, token, order } => {
+                Ok(bots::disown_order(&mut self.desk_mut(at), &lease, token, order))
+            }
             BotAction::NoteProgress { lease, token, progress } => {
                 Ok(self.recorder().note_progress(&lease, token, progress))
             }

@@ -26,8 +26,8 @@ pub enum Room {
 }
 
 impl State {
-    /// Returns whether a command is accepted during a shortage: it takes none of that resource, or it protects
-    /// a position and its bot has room. `room_of` returns the room of the bot that holds a lease.
+    /// Returns whether a command is accepted during a shortage: it takes none of that resource, or it
+    /// protects a position and its bot has room. `room_of` returns the room of the bot that holds a lease.
     pub fn passes_shortage(
         &self,
         action: &Action,

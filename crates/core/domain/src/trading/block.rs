@@ -18,6 +18,8 @@
 //! | the exchange has closed a futures position by force | that symbol, except orders that reduce | [`BlockCause::Liquidation`] |
 //! | a futures position differs from the log | the same | [`BlockCause::PositionDifference`] |
 //! | leverage, margin type or position mode differ from the desk file | the same | [`BlockCause::Settings`] |
+//! | the desk misnames an asset | the accounts of that venue, except orders that reduce | [`BlockCause::Assets`] |
+//! | a position or a fee has no price | the entries under its loss limits | [`BlockCause::NoPrice`] |
 //! | a balance differs from the log | nothing, or that account by its `on_difference` | [`BlockCause::Difference`] |
 //! | the event stream is refused | nothing | a warning, and polling |
 //! | a node has no route to the exchange | that node | a leadership transfer |
@@ -67,6 +69,8 @@ pub enum BlockCause {
     Liquidation,
     PositionDifference,
     Settings,
+    Assets,
+    NoPrice,
 }
 
 words! {
@@ -84,6 +88,8 @@ words! {
         Liquidation => "liquidation",
         PositionDifference => "position_difference",
         Settings => "settings",
+        Assets => "assets",
+        NoPrice => "no_price",
     }
 }
 
@@ -93,10 +99,13 @@ impl BlockCause {
         self == Self::UnresolvedOrder || self.is_restriction()
     }
 
-    /// Returns whether it acts as the trading mode `reduce-only`. Waiting does not end it, so a bot is not
-    /// asked to retry.
+    /// Returns whether it acts as the trading mode `reduce-only`. Waiting is not known to end it, so a bot is
+    /// not asked to retry.
     pub fn is_restriction(self) -> bool {
-        matches!(self, Self::Liquidation | Self::PositionDifference | Self::Settings)
+        matches!(
+            self,
+            Self::Liquidation | Self::PositionDifference | Self::Settings | Self::Assets | Self::NoPrice
+        )
     }
 
     /// Returns whether it is a pause, which ends at its time or by a reset of the venue's breaker.
@@ -126,6 +135,10 @@ impl BlockCause {
             Self::Settings => {
                 "only reducing orders pass, because the exchange's settings differ from the desk file"
             }
+            Self::Assets => {
+                "only reducing orders pass, because the desk file and the exchange name an asset differently"
+            }
+            Self::NoPrice => "only reducing orders pass, because daily_loss_max lacks a market price",
         }
     }
 
@@ -152,6 +165,8 @@ impl BlockCause {
             Self::Settings => {
                 "correct the desk file, or change the exchange with `tenure venue configure VENUE --account ACCOUNT`"
             }
+            Self::Assets => "correct base and quote in the desk file; see `tenure desk symbols VENUE`",
+            Self::NoPrice => "wait; if it lasts, see `tenure status`",
         }
     }
 }

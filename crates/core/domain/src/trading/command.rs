@@ -16,9 +16,11 @@ use crate::trading::balance::BalanceEntry;
 use crate::trading::block::TradingBlock;
 use crate::trading::breaker::{BreakerTransition, Phase};
 use crate::trading::configuration::{Day, Draft, Revision};
+use crate::trading::counters::NotionalKey;
 use crate::trading::delayed_switch::DelayedSwitch;
 use crate::trading::flatten::Residual;
 use crate::trading::futures::books::FuturesEntry;
+use crate::trading::gaps::Gaps;
 use crate::trading::journal::JournalAction;
 use crate::trading::ledger::LedgerEntry;
 use crate::trading::market::MarketPrice;
@@ -95,6 +97,10 @@ pub enum TradingAction {
     /// Records one reading of a venue's prices, and values the positions at all of them together. `venue_ms`
     /// is its time.
     RecordPrices { venue: VenueId, venue_ms: i64, prices: BTreeMap<Symbol, Decimal> },
+    /// Replaces the gaps of a venue. Sent by the leader. Applies only in this term.
+    RecordGaps { venue: VenueId, gaps: Gaps, term: u64 },
+    /// Records a loss that a limit had on this trading day, as restored trades show. Sent by the leader.
+    RecordLoss { key: NotionalKey, day: Day, loss: Total },
     /// Counts the venue's rejection of an order as a failure that is not the bot's. Sent by the leader, whose
     /// adapter knows the codes.
     CountRejection(OrderId),
@@ -147,6 +153,8 @@ impl TradingAction {
             | Self::AcknowledgeLostStop { .. }
             | Self::SetDay { .. }
             | Self::RecordPrices { .. }
+            | Self::RecordGaps { .. }
+            | Self::RecordLoss { .. }
             | Self::CountRejection(_)
             | Self::RollDay(_) => false,
         }
@@ -207,6 +215,10 @@ impl TradingAction {
             Self::RecordPrices { prices, .. } => {
                 2 * NAME_BYTES_MAX + prices.len() * (NAME_BYTES_MAX + TOTAL_BYTES)
             }
+            Self::RecordGaps { gaps, .. } => {
+                (1 + gaps.unpriced.len() + gaps.misnamed.len()) * (NAME_BYTES_MAX + ELEMENT_BYTES)
+            }
+            Self::RecordLoss { .. } => 4 * NAME_BYTES_MAX + TOTAL_BYTES,
             Self::CountRejection(_) => ELEMENT_BYTES,
             Self::RollDay(_) => 0,
         }

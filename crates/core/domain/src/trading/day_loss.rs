@@ -10,14 +10,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::Asset;
 use crate::trading::command::Adjustment;
+use crate::trading::configuration::{Configuration, Day};
 use crate::trading::counters::NotionalKey;
 use crate::trading::exposure::update_or_remove;
 use crate::trading::journal::lot::Lot;
 use crate::trading::records::Trading;
 use crate::trading::scope::{Holder, LimitKey, Owner, PositionKey};
+use crate::trading::switch::SwitchResult;
 use crate::trading::total::Total;
+use crate::{Asset, StrategyId};
 
 impl Trading {
     /// Returns the greatest loss of the day that a limit counts in a quote asset.
@@ -39,6 +41,32 @@ impl Trading {
             if let Some(day) = self.profits.today.get_mut(&key) {
                 let false_loss = false_losses.get(&key).copied().unwrap_or_default();
                 day.lowest = day.lowest.min(day.now.plus(false_loss));
+            }
+        }
+    }
+
+    /// Records that a limit has had this loss at some time of a day, unless that day has ended.
+    pub(crate) fn record_loss(&mut self, key: NotionalKey, day: Day, loss: Total) -> SwitchResult {
+        let lowest = self.profits.today.get(&key).map_or(Total::ZERO, |profit| profit.lowest);
+        if day != self.counters.day || loss.negated() >= lowest {
+            return SwitchResult::Unchanged;
+        }
+
+        self.profits.today.entry(key).or_default().lowest = loss.negated();
+        SwitchResult::Changed
+    }
+
+    /// Gives the day's losses of each strategy that a change of the desk has renamed to its new name. A gain
+    /// stays behind, because it must not make room under the limits of another strategy.
+    pub(crate) fn pass_losses_to_successors(&mut self, before: &Configuration) {
+        for (key, old) in self.profits.today.clone() {
+            let Owner::Strategy(id) = &key.limit.owner else { continue };
+            for successor in successors(before, &self.configuration, id) {
+                let limit = LimitKey { owner: Owner::Strategy(successor), symbol: key.limit.symbol.clone() };
+                let new =
+                    self.profits.today.entry(NotionalKey { limit, quote: key.quote.clone() }).or_default();
+                new.now = new.now.min(old.now);
+                new.lowest = new.lowest.min(old.lowest);
             }
         }
     }
@@ -87,6 +115,26 @@ impl Trading {
             day.now = day.now.plus(profit);
         }
     }
+}
+
+/// Returns the strategies that a change of the desk adds in the place of one that it removes: those with its
+/// lease, or else those that may trade one of its symbols on one of its accounts.
+pub fn successors(before: &Configuration, after: &Configuration, id: &StrategyId) -> Vec<StrategyId> {
+    let Some(removed) = before.strategy(id).filter(|_| after.strategy(id).is_none()) else {
+        return Vec::new();
+    };
+
+    let mut added = Vec::from_iter(after.strategies().filter(|new| before.strategy(&new.id).is_none()));
+    if added.iter().any(|new| new.lease == removed.lease) {
+        added.retain(|new| new.lease == removed.lease);
+    } else {
+        added.retain(|new| {
+            let shares_symbol =
+                removed.symbols.is_empty() || removed.symbols.iter().any(|it| new.may_trade(it));
+            shares_symbol && !new.accounts.is_disjoint(&removed.accounts)
+        });
+    }
+    added.into_iter().map(|new| new.id.clone()).collect()
 }
 
 /// Returns the limits whose `daily_loss_max` is exceeded today, each with that value.

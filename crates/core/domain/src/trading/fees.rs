@@ -3,21 +3,24 @@
 //! A fee is converted once, at the first price that is known after it was paid. Until then it is pending in
 //! [`Profits::unpriced_fees`](crate::trading::profit::Profits::unpriced_fees), and `status` notes that it is
 //! left out. The profit of a position never contains it.
+//!
+//! The price comes from the symbols of the desk. If none leads from the asset to the quote asset, the leader
+//! reads the symbol of that pair by itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::trading::counters::NotionalKey;
 use crate::trading::records::Trading;
+use crate::trading::scope::PositionKey;
 use crate::trading::venue::Venue;
 use crate::{AccountId, Asset, Decimal, Symbol, VenueId};
 
 /// Symbol whose price converts one asset into another.
-#[derive(Clone, Copy)]
-enum Conversion<'a> {
+enum Conversion {
     /// The amount is in the base asset, and is multiplied by the price.
-    FromBase(&'a Symbol),
+    FromBase(Symbol),
     /// The amount is in the quote asset, and is divided by the price.
-    FromQuote(&'a Symbol),
+    FromQuote(Symbol),
 }
 
 impl Trading {
@@ -70,14 +73,14 @@ impl Trading {
             }
         }
 
-        let mut symbols = BTreeSet::new();
-        for (from, to) in pairs {
-            for conversion in conversions(venue, from, to).unwrap_or_default() {
-                let (Conversion::FromBase(symbol) | Conversion::FromQuote(symbol)) = conversion;
-                symbols.insert(symbol.clone());
-            }
-        }
-        symbols
+        pairs.into_iter().flat_map(|(from, to)| symbols_between(venue, from, to)).collect()
+    }
+
+    /// Returns the symbols whose prices are needed for a position's fee in a third asset.
+    pub fn symbols_of_fee(&self, key: &PositionKey, asset: &Asset) -> Vec<Symbol> {
+        let Some(venue) = self.configuration.venue_of(&key.account) else { return Vec::new() };
+        let Some(instrument) = venue.symbols.get(&key.symbol) else { return Vec::new() };
+        symbols_between(venue, asset, &instrument.quote).collect()
     }
 
     /// Returns the worth of one unit of an asset in another; `None` if a symbol or its price is missing.
@@ -98,15 +101,20 @@ pub fn fee_rate(
     let mut rate = Decimal::ONE;
     for conversion in conversions(venue, from, to)? {
         rate = match conversion {
-            Conversion::FromBase(symbol) => rate.times(price_of(symbol)?)?,
-            Conversion::FromQuote(symbol) => rate.divided_by(price_of(symbol)?)?,
+            Conversion::FromBase(symbol) => rate.times(price_of(&symbol)?)?,
+            Conversion::FromQuote(symbol) => rate.divided_by(price_of(&symbol)?)?,
         };
     }
     Some(rate)
 }
 
+fn symbols_between(venue: &Venue, from: &Asset, to: &Asset) -> impl Iterator<Item = Symbol> + use<> {
+    let symbol_of = |(Conversion::FromBase(symbol) | Conversion::FromQuote(symbol)): Conversion| symbol;
+    conversions(venue, from, to).unwrap_or_default().into_iter().map(symbol_of)
+}
+
 /// Returns the symbols that lead from one asset to another: one, or two as from BNB over USDT to BTC.
-fn conversions<'a>(venue: &'a Venue, from: &Asset, to: &Asset) -> Option<Vec<Conversion<'a>>> {
+fn conversions(venue: &Venue, from: &Asset, to: &Asset) -> Option<Vec<Conversion>> {
     if let Some(direct) = conversion(venue, from, to) {
         return Some(vec![direct]);
     }
@@ -116,20 +124,31 @@ fn conversions<'a>(venue: &'a Venue, from: &Asset, to: &Asset) -> Option<Vec<Con
         if instrument.base == *from
             && let Some(second) = conversion(venue, &instrument.quote, to)
         {
-            return Some(vec![Conversion::FromBase(symbol), second]);
+            return Some(vec![Conversion::FromBase(symbol.clone()), second]);
         }
     }
-    None
+    Some(vec![Conversion::FromBase(symbol_outside_desk(venue, from, to)?)])
+}
+
+/// Returns the name that the venue would give to a pair, by the pattern of a symbol in the desk with the same
+/// quote asset: BTCUSDT gives BNBUSDT, and BTC/USDT gives BNB/USDT.
+fn symbol_outside_desk(venue: &Venue, base: &Asset, quote: &Asset) -> Option<Symbol> {
+    let mut same_quote = venue.symbols.iter().filter(|(_, instrument)| instrument.quote == *quote);
+    let ending =
+        same_quote.find_map(|(symbol, instrument)| symbol.as_str().strip_prefix(instrument.base.as_str()));
+
+    let symbol: Symbol = format!("{base}{}", ending.unwrap_or(quote.as_str())).parse().ok()?;
+    (!venue.symbols.contains_key(&symbol)).then_some(symbol)
 }
 
 /// Returns the first symbol that trades the two assets against each other, in either direction.
-fn conversion<'a>(venue: &'a Venue, from: &Asset, to: &Asset) -> Option<Conversion<'a>> {
+fn conversion(venue: &Venue, from: &Asset, to: &Asset) -> Option<Conversion> {
     for (symbol, instrument) in &venue.symbols {
         if instrument.base == *from && instrument.quote == *to {
-            return Some(Conversion::FromBase(symbol));
+            return Some(Conversion::FromBase(symbol.clone()));
         }
         if instrument.base == *to && instrument.quote == *from {
-            return Some(Conversion::FromQuote(symbol));
+            return Some(Conversion::FromQuote(symbol.clone()));
         }
     }
     None

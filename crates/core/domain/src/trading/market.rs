@@ -51,10 +51,15 @@ impl MarketPrices {
             return TradingAnswer::Unknown;
         }
 
+        let is_new = self.insert((venue, symbol), price);
+        TradingAnswer::Switched(if is_new { SwitchResult::Changed } else { SwitchResult::Unchanged })
+    }
+
+    /// Records the price of any symbol, and returns whether it is new.
+    pub(crate) fn insert(&mut self, key: (VenueId, Symbol), price: MarketPrice) -> bool {
         // The last entry counts, not the greatest time: a clock that was wrong once must not keep later
         // prices out.
-        let is_new = price.price.is_positive() && self.0.insert((venue, symbol), price) != Some(price);
-        TradingAnswer::Switched(if is_new { SwitchResult::Changed } else { SwitchResult::Unchanged })
+        price.price.is_positive() && self.0.insert(key, price) != Some(price)
     }
 
     /// Drops the prices of symbols that are no longer configured.

@@ -182,7 +182,9 @@ impl From<BlockCause> for HaltCause {
             BlockCause::Difference
             | BlockCause::Liquidation
             | BlockCause::PositionDifference
-            | BlockCause::Settings => Self::Difference,
+            | BlockCause::Settings
+            | BlockCause::Assets
+            | BlockCause::NoPrice => Self::Difference,
             BlockCause::TooLate => Self::TooLate,
         }
     }

@@ -12,6 +12,7 @@ use crate::digest::Hasher;
 use crate::trading::account::AccountMode;
 use crate::trading::block::{BlockCause, TradingBlock, TradingBlocks};
 use crate::trading::configuration::Configuration;
+use crate::trading::gaps::Gaps;
 use crate::trading::records::Trading;
 use crate::{AccountId, Symbol, VenueId};
 
@@ -23,6 +24,8 @@ pub struct Reconciled {
     /// Trading blocks of gateway accounts; never empty ones. They outlast a term: the next leader corrects
     /// them.
     pub blocks: BTreeMap<AccountId, TradingBlocks>,
+    /// Never empty ones. They outlast a term too.
+    pub gaps: BTreeMap<VenueId, Gaps>,
 }
 
 impl Trading {
@@ -107,6 +110,9 @@ impl Reconciled {
         // Builds without blocks compute the same digest while there is none.
         for (account, blocks) in &self.blocks {
             blocks.feed(hasher.bytes(b"closures").bytes(account.as_str().as_bytes()));
+        }
+        for (venue, gaps) in &self.gaps {
+            gaps.feed(hasher.bytes(b"gaps").bytes(venue.as_str().as_bytes()));
         }
     }
 }

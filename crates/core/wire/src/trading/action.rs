@@ -128,6 +128,12 @@ pub(crate) fn trading_kind(action: &TradingAction) -> kind::Action {
         TradingAction::RecordPrices { venue, venue_ms, prices } => {
             kind::Action::RecordPrices(market::reading(venue, *venue_ms, prices))
         }
+        TradingAction::RecordGaps { venue, gaps, term } => {
+            kind::Action::RecordGaps(super::gaps::message(venue, gaps, *term))
+        }
+        TradingAction::RecordLoss { key, day, loss } => {
+            kind::Action::RecordLoss(super::gaps::loss_message(key, *day, *loss))
+        }
         TradingAction::CountRejection(order) => kind::Action::CountRejection(order.0.0),
         TradingAction::RollDay(Day(day)) => kind::Action::RollDay(log::RollDay { day: *day }),
         TradingAction::SetDay { day: Day(day), audit } => {

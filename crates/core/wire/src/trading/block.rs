@@ -16,7 +16,7 @@ use crate::{DecodeError, log};
 stored_enum! {
     BlockCause as BlockCause {
         Unread, UnresolvedOrder, UnknownSymbol, Halted, TakeOver, OrderCount, Key, Futures, Difference, TooLate,
-        Liquidation, PositionDifference, Settings
+        Liquidation, PositionDifference, Settings, Assets, NoPrice
     }
 }
 

@@ -17,6 +17,7 @@ pub mod failures;
 pub mod flatten;
 pub mod futures;
 mod futures_settings;
+pub(crate) mod gaps;
 mod incidents;
 pub mod journal;
 pub mod ledger;

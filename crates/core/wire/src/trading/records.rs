@@ -202,6 +202,7 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
         day: day.0,
         positions: position_rows(positions),
         blocks: block_rows(&reconciled.blocks),
+        gaps: reconciled.gaps.store(),
         futures: futures.iter().map(books_row).collect(),
         failures: failures_rows(failures),
         // Empty records are left out, so that a snapshot of an earlier feature level keeps its bytes.
@@ -259,6 +260,7 @@ pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeE
         reconciled: Reconciled {
             terms: Stored::load("TradingRow.reconciled", row.reconciled)?,
             blocks: blocks_of(row.blocks)?,
+            gaps: Stored::load("TradingRow.gaps", row.gaps)?,
         },
         counters,
         breakers: Stored::load("TradingRow.turned_breakers", row.turned_breakers)?,

@@ -71,6 +71,17 @@ pub(super) fn preview(
         return Err(nothing_of_orders(assignment, without_trades));
     }
 
+    // Restored trades have no strategy, so the first assignment would take those of all bots.
+    if source.holder == Holder::Restored
+        && selection.is_none()
+        && let Some(other) = other_trader(trading, &source, to)
+    {
+        return Err(Reason::Refused.status(format!(
+            "strategy {other} has traded {symbol} too, so name the orders of strategy {to} with --orders; \
+             its bot's log has their ids"
+        )));
+    }
+
     let sums = trading.profits.sums.get(&source);
     let (quantity, profit) = match selection {
         Some(selection) => {
@@ -96,6 +107,14 @@ pub(super) fn preview(
         profit: profit.unwrap_or_default().to_string(),
         quote: instrument.quote.to_string(),
     })
+}
+
+/// Returns a strategy besides `to` that has ever had a position in the symbol of restored trades, and still
+/// may trade it.
+fn other_trader<'a>(trading: &'a Trading, source: &PositionKey, to: &StrategyId) -> Option<&'a StrategyId> {
+    let traded = BTreeSet::from_iter(trading.position_keys());
+    let mut candidates = trading.configuration.candidates(&source.account, &source.symbol);
+    candidates.find(|id| *id != to && traded.contains(&source.held_by(Holder::Strategy((*id).clone()))))
 }
 
 /// Returns whether a `quantity` of a position is a Spot sale by hand that none of these strategies has the

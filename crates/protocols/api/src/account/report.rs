@@ -41,6 +41,7 @@ pub(super) fn of(state: &State, term: u64, wall_ms: i64, accounts: &[&AccountId]
         discrepancies.extend(books.and_then(overdue_lists));
         discrepancies.extend(missing_coins(&problems, account));
         discrepancies.extend(settings(state, account));
+        discrepancies.extend(misnamed_assets(state, account));
         discrepancies.extend(restored_orders(state, account));
         discrepancies.extend(unassigned_positions(state, account));
         discrepancies.extend(books.into_iter().flat_map(closed_restored_trades));
@@ -161,6 +162,13 @@ fn settings(state: &State, account: &AccountId) -> Option<v1::Discrepancy> {
         named(trading.futures.get(account)?.setting_differences.values().map(|text| text.as_str()))?;
     let venue = &trading.configuration.account(account)?.venue;
     Some(line("settings", differences, &format!("tenure venue configure {venue} --account {account}")))
+}
+
+/// Returns a line if the fills of a symbol are booked under the wrong name of an asset.
+fn misnamed_assets(state: &State, account: &AccountId) -> Option<v1::Discrepancy> {
+    let block = state.trading().misnamed_assets(account)?;
+    let what = format!("the desk file and the exchange name an asset of {} differently", block.detail());
+    Some(line("assets", what, block.cause.remedy()))
 }
 
 /// Returns a line for the open orders that were placed after the backup from which the cluster was restored.

@@ -36,6 +36,8 @@ pub(super) struct Request {
     configuration: Arc<Configuration>,
     extent: JournalExtent,
     opened_ms: i64,
+    /// Whether fills are booked under the wrong name of an asset. Correcting the desk moves them.
+    has_misnamed_asset: bool,
     verified_ms: Option<i64>,
     final_ms: i64,
     not_listed: Vec<String>,
@@ -76,6 +78,7 @@ impl Request {
         let has_ended = period.end < wall_ms;
         let prices =
             if has_ended { BTreeMap::new() } else { closing_prices(state.desk(), &account, wall_ms) };
+        let has_misnamed_asset = state.trading().misnamed_assets(&account).is_some();
         Ok(Self {
             period,
             revision: request.revision,
@@ -83,6 +86,7 @@ impl Request {
             configuration,
             extent: JournalExtent::of(state),
             opened_ms: books.opened_ms,
+            has_misnamed_asset,
             verified_ms: books.verified_ms(),
             final_ms: books.final_ms,
             not_listed: books
@@ -146,6 +150,7 @@ impl Request {
             from_ms: statement.from_ms,
             to_ms: statement.to_ms,
             is_final: self.opened_ms < statement.to_ms
+                && !self.has_misnamed_asset
                 && self.verified_ms.min(Some(self.final_ms)) >= Some(statement.to_ms),
             revision: statement.revisions.number,
             corrections: statement.revisions.corrections.values().copied().collect(),

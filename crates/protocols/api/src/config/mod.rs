@@ -4,6 +4,8 @@
 //! Changes that resume trading need a reason. Changes that stop it need none, and an overlong reason is cut
 //! instead of refused.
 
+use std::sync::Arc;
+
 use consensus::{AuditPage, AuditQuery, Replica};
 use domain::Audit;
 use domain::limits::TEXT_BYTES_MAX;
@@ -18,7 +20,7 @@ use wire::Method;
 use wire::v1::{self, config_service_server::ConfigService};
 
 use crate::call::{has_applied, propose_trading, read_state, reused_request_id};
-use crate::cluster::WallClock;
+use crate::cluster::{LocalNode, WallClock};
 use crate::faults::RequestErrors;
 use crate::limits::AUDITS_MAX;
 use crate::refusal::{Reason, from_archive, from_read, status_of_all};
@@ -28,6 +30,7 @@ use crate::{election, risk};
 mod day;
 mod draft;
 mod engage;
+mod exchange;
 mod flatten;
 pub(crate) mod futures;
 mod mass_cancel;
@@ -41,12 +44,19 @@ pub use draft::instrument_to_wire;
 pub struct Config {
     replica: Replica,
     wall_ms: WallClock,
+    local: Option<Arc<dyn LocalNode>>,
 }
 
 impl Config {
     /// Creates the service. `wall_ms` is the clock for audit records.
     pub fn new(replica: Replica, wall_ms: WallClock) -> Self {
-        Self { replica, wall_ms }
+        Self { replica, wall_ms, local: None }
+    }
+
+    /// Returns the service, which then compares each new desk with the exchanges of this node.
+    #[must_use]
+    pub fn with_exchanges_of(self, local: Arc<dyn LocalNode>) -> Self {
+        Self { local: Some(local), ..self }
     }
 
     /// Reads the state after a quorum round.
@@ -148,6 +158,14 @@ impl ConfigService for Config {
         };
         let (header, (current, risks, elections)) = self.read(compare).await?;
         futures::require_level(&new, level)?;
+
+        let mut contradictions = exchange::unknown_kinds(&new);
+        if let Some(exchanges) = self.local.as_ref().and_then(|local| local.venues()) {
+            contradictions.extend(exchange::misnamed_assets(exchanges, &current, &new).await);
+        }
+        if !contradictions.is_empty() {
+            return Err(status_of_all(Reason::Invalid, &contradictions));
+        }
 
         let changes = current.diff(&new).iter().map(ToString::to_string).collect();
         let revision = new.revision().to_string();

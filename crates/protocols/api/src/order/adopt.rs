@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use domain::desk::adoption::{self, AdoptionObstacle};
+use domain::desk::adoption::{self, AdoptionObstacle, LeftOut};
 use domain::limits::ADOPTED_ORDERS_MAX;
 use domain::orders::OrderId;
 use domain::orders::command::{Adoption, OrderAction};
@@ -110,8 +110,11 @@ fn dry_run(
 ) -> Result<v1::AdoptResponse, Status> {
     let state = view.state;
     let selects = adoption.orders.is_empty();
-    let left_out =
-        if selects { adoption::select_for_adoption(state.desk(), &mut adoption, symbol) } else { 0 };
+    let LeftOut { beyond_limit, doubtful } = if selects {
+        adoption::select_for_adoption(state.desk(), &mut adoption, symbol)
+    } else {
+        LeftOut::default()
+    };
     adoption::complete_lists(state.desk(), &mut adoption);
     adoption::add_filled_orders(state.desk(), &mut adoption);
 
@@ -135,9 +138,16 @@ fn dry_run(
         );
     }
 
-    if left_out > 0 {
+    if !doubtful.is_empty() {
+        let ids = Vec::from_iter(doubtful.iter().map(ToString::to_string)).join(", ");
+        forecast.warnings.push(format!(
+            "these orders are left out, because they sell more than the strategy has, or no bot of this cluster has \
+             placed them: {ids}; give the strategy its coins with `tenure position adjust`, or name them with --order"
+        ));
+    }
+    if beyond_limit > 0 {
         let warning = format!(
-            "{left_out} more orders exceed the limit of {ADOPTED_ORDERS_MAX}; adopt them in a further command"
+            "{beyond_limit} more orders exceed the limit of {ADOPTED_ORDERS_MAX}; adopt them in a further command"
         );
         forecast.warnings.push(warning);
     }

@@ -186,9 +186,9 @@ fn note(state: &State, problem: &RiskProblem) -> v1::TradingNote {
         }
         RiskProblem::FeesLeftOut { account, asset, amount } => (
             format!(
-                "today's fees of {amount} {asset} on account {account} are left out of daily_loss_max: {asset} has no price until the desk file has a symbol of it"
+                "today's fees of {amount} {asset} on account {account} do not count for daily_loss_max yet, because {asset} has no price"
             ),
-            "tenure desk symbols --help".into(),
+            "wait for the leader's next reading; if it lasts: tenure venue check".into(),
         ),
     };
 
@@ -262,12 +262,12 @@ pub(crate) fn warnings(state: &State, new: &Configuration) -> Vec<String> {
         )
     });
     let uncounted = removed_with_loss(state, new).into_iter().map(|strategy| {
-        format!("strategy {strategy} has made a loss today and is removed: under a new name its limits of the day begin at zero")
+        format!("strategy {strategy} has made a loss today and is removed; to rename it with that loss, add the new name in the same change")
     });
     [stranded, first_of(uncounted)].concat()
 }
 
-/// Returns the strategies that a new configuration removes after a loss on this day.
+/// Returns the strategies that a new configuration removes after a loss on this day, without a successor.
 fn removed_with_loss<'a>(state: &'a State, new: &Configuration) -> BTreeSet<&'a StrategyId> {
     let losses = state.trading().profits.today.iter().filter(|(_, day)| day.loss() > Total::ZERO);
     let strategies = losses.filter_map(|(key, _)| match &key.limit.owner {
@@ -276,7 +276,13 @@ fn removed_with_loss<'a>(state: &'a State, new: &Configuration) -> BTreeSet<&'a 
     });
 
     let present = &state.trading().configuration;
-    strategies.filter(|id| present.strategy(id).is_some() && new.strategy(id).is_none()).collect()
+    let is_passed_on = |id: &StrategyId| {
+        state.level() >= level::RENAMING_KEEPS_LOSS
+            && !domain::trading::day_loss::successors(present, new, id).is_empty()
+    };
+    strategies
+        .filter(|id| present.strategy(id).is_some() && new.strategy(id).is_none() && !is_passed_on(id))
+        .collect()
 }
 
 /// Describes a position, or open orders, under a name that the desk no longer has or allows.

@@ -6,8 +6,9 @@ use domain::orders::command::{OrderAction, OrderAnswer};
 use domain::orders::report::{OrderName, ReportSource, Terms, VenueStatus};
 use domain::orders::{Fact, OrderType, PositionSide, Report, Side};
 use domain::trading::account::AccountMode;
+use domain::trading::command::{Adjustment, TradingAction};
 use domain::{Action, Answer, Decimal, FeatureLevel};
-use testing::desk::{draft, name};
+use testing::desk::{audit, draft, name};
 use testing::node::WALL_MS;
 use tonic::{Request, Status};
 use wire::v1::order_service_server::OrderService;
@@ -58,6 +59,19 @@ impl Fixture {
         Ok(self.orders.adopt(Request::new(request)).await?.into_inner())
     }
 
+    pub(crate) async fn give_coins(&self, strategy: &str, quantity: &str) {
+        let adjustment = Adjustment {
+            account: name("desk"),
+            symbol: name("BTCUSDT"),
+            position_side: PositionSide::Both,
+            from: None,
+            to: Some(name(strategy)),
+            quantity: name(quantity),
+            price: Some(name("100")),
+        };
+        self.trading(TradingAction::AdjustPosition { adjustment, key: None, audit: audit() }).await;
+    }
+
     async fn placed_by_hand(&self, venue_id: usize) -> u64 {
         let Answer::Order(answer) = self.run(sale_by_hand(venue_id)).await else { panic!("no order") };
         let OrderAnswer::Reported { order } = *answer else { panic!("{answer:?}") };
@@ -70,9 +84,16 @@ async fn only_confirmed_orders_are_adopted() {
     let fixture = Fixture::new().await;
     let seen = fixture.placed_by_hand(900).await;
 
-    let planned = fixture.adopt(dry_run()).await.unwrap();
+    // The strategy lacks the coins of that sale, so it must be named.
+    let selected = fixture.adopt(dry_run()).await.unwrap();
+    assert!(
+        selected.orders.is_empty() && selected.warnings[0].contains(&format!(": {seen};")),
+        "{selected:?}"
+    );
+    let planned = fixture.adopt(AdoptRequest { order_ids: vec![seen], ..dry_run() }).await.unwrap();
     assert_eq!(ids(&planned.orders), [seen]);
     assert!(planned.warnings[0].contains("--symbol BTCUSDT --by 1 "), "{:?}", planned.warnings);
+    fixture.give_coins("mm", "2").await;
     assert_eq!(fixture.get(seen).await.unwrap().strategy, "");
 
     let unseen = fixture.placed_by_hand(901).await;
@@ -108,6 +129,7 @@ async fn adopted_order_has_its_former_ids() {
 #[tokio::test(flavor = "multi_thread")]
 async fn adoption_is_limited() {
     let fixture = Fixture::new().await;
+    fixture.give_coins("mm", "1000").await;
     for venue_ids in Vec::from_iter(0..=ADOPTED_ORDERS_MAX).chunks(10) {
         let actions = venue_ids.iter().copied().map(sale_by_hand).collect();
         fixture.run(Action::Transaction { guards: Vec::new(), actions }).await;

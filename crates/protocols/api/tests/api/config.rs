@@ -408,3 +408,16 @@ async fn unknown_scope_cannot_be_reset() {
         assert_eq!(api::reason_of(&refused), Some(Reason::UnknownName), "{refused:?}");
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn unknown_kind_needs_direct_accounts() {
+    let fixture = Fixture::new().await;
+    let mut desk = fixture.shown().await;
+    desk.venues[0].kind = "binance-sopt".into();
+
+    let refused = fixture.apply(desk.clone(), true).await.unwrap_err();
+    assert!(refused.message().starts_with("venues.sim.kind: binance-sopt is unknown"), "{refused:?}");
+
+    desk.accounts.iter_mut().for_each(|account| account.set_mode(v1::AccountMode::Direct));
+    fixture.apply(desk, true).await.unwrap();
+}

@@ -39,7 +39,7 @@ pub(crate) fn hedged() -> Draft {
     draft
 }
 
-fn trade(venue_order_id: &str, quantity: &str) -> Fact {
+pub(crate) fn trade(venue_order_id: &str, quantity: &str) -> Fact {
     let key = FillKey { trade: name(venue_order_id), venue_order_id: name(venue_order_id) };
     let fill = Fill {
         quantity: name(quantity),

@@ -7,6 +7,7 @@
 mod adopt;
 mod advice;
 mod amend;
+mod assign;
 mod audits;
 mod config;
 mod decisions;

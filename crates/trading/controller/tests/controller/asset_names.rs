@@ -5,12 +5,13 @@
 use std::time::Duration;
 
 use controller::{Note, NoteKind};
-use domain::orders::Status;
+use domain::orders::{Reason, Status};
+use domain::trading::BlockCause;
 use domain::trading::venue::Instrument;
 use serde_json::json;
 use tokio::time::sleep;
 
-use crate::harness::{Harness, parse};
+use crate::harness::{Harness, parse, refusal_reasons};
 use crate::symbols::{symbol, within};
 
 impl Harness {
@@ -52,8 +53,8 @@ async fn misnamed_asset_is_problem_without_finding() {
     // The exchange has no XBT, but it has ETH.
     for wrong in ["XBT", "ETH"] {
         let mut harness = Harness::with_slow_heartbeat(json!({}), 1).await;
-        harness.change_symbol("BTCUSDT", |rules| rules.base = parse(wrong)).await;
         let order = harness.place_resting().await;
+        harness.change_symbol("BTCUSDT", |rules| rules.base = parse(wrong)).await;
         harness.fill(order).await;
         harness.until_status(order, &[Status::Filled]).await;
         harness.kill_leader().await;
@@ -64,8 +65,20 @@ async fn misnamed_asset_is_problem_without_finding() {
         assert!(problem.kind.is_warning() && problem.next.contains("tenure desk symbols sim BTCUSDT"));
         assert_eq!(harness.findings().await, [].into());
 
+        let entry = harness.submission();
+        let reasons = refusal_reasons(&harness.propose(entry).await);
+        assert!(
+            matches!(&reasons[..], [Reason::Closed(block)] if block.cause == BlockCause::Assets),
+            "{reasons:?}"
+        );
+
         harness.change_symbol("BTCUSDT", |_| ()).await;
         assert_eq!(harness.note(NoteKind::AssetsDiffer, "").await, None);
+        within(1, "the gap ends", async || {
+            harness.leading().await.local().trading().reconciled.gaps.is_empty()
+        })
+        .await;
+        harness.place_resting().await;
     }
 }
 

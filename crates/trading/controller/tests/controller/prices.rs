@@ -12,7 +12,7 @@ use domain::orders::reason::{PriceSource, Reason};
 use domain::trading::account::AccountMode;
 use domain::trading::command::{Adjustment, TradingAction};
 use domain::trading::limits::Limits;
-use domain::trading::{LimitKey, MarketPrice, Owner, Phase};
+use domain::trading::{BlockCause, LimitKey, MarketPrice, Owner, Phase};
 use domain::{Action, Answer};
 use serde_json::{Value, json};
 use testing::desk::audit;
@@ -256,4 +256,27 @@ async fn limit_without_prices_is_a_problem() {
         harness.call_simulator("DELETE", "/faults", Value::Null).await;
         within(15, "prices return", async || harness.note_text(NoteKind::NoPrices).await.is_none()).await;
     }
+}
+
+/// A new leader has no reading either, and must not let entries pass until it misses one itself.
+#[tokio::test(start_paused = true)]
+async fn blind_loss_limit_refuses_entries() {
+    let mut harness = Harness::open().await;
+    harness.configure(|draft| draft.strategies[0].limits.daily_loss_max = Some(parse("1000"))).await;
+    hold(&harness, "BTCUSDT", "0.1").await;
+    until_recorded(&harness, "60000").await;
+    let is_blind = |answer: Answer| matches!(&refusal_reasons(&answer)[..], [Reason::Closed(block)] if block.cause == BlockCause::NoPrice);
+
+    answer_prices(&harness, &json!({"answer": {"status": 503, "executed": false}})).await;
+    within(11, "the problem", async || harness.note_text(NoteKind::NoPrices).await.is_some()).await;
+    assert!(is_blind(order_at(&mut harness, "59000").await));
+
+    harness.kill_leader().await;
+    harness.until_reconciled().await;
+    assert!(is_blind(order_at(&mut harness, "59001").await));
+
+    harness.call_simulator("DELETE", "/faults", Value::Null).await;
+    within(5, "a reading", async || harness.leading().await.local().trading().reconciled.gaps.is_empty())
+        .await;
+    authorized_order(&order_at(&mut harness, "59002").await);
 }

@@ -8,6 +8,8 @@ mod plan;
 mod transfer;
 
 pub use checks::{AdoptionObstacle, obstacle_to_adoption};
-pub use plan::{AdoptionWarning, add_filled_orders, adoption_warnings, complete_lists, select_for_adoption};
+pub use plan::{
+    AdoptionWarning, LeftOut, add_filled_orders, adoption_warnings, complete_lists, select_for_adoption,
+};
 
 pub(crate) use transfer::{adopt_orders, move_orders_to_owners};

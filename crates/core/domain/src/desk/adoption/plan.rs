@@ -32,29 +32,48 @@ pub enum AdoptionWarning {
     LeaseFree { strategy: StrategyId, delay_ms: u64 },
 }
 
+/// The open orders that a selection has left out.
+#[derive(Debug, Default)]
+pub struct LeftOut {
+    /// Number of those for which one adoption has no room.
+    pub beyond_limit: usize,
+    /// Those that may be the owner's. An adoption cannot be undone, so the operator must name them.
+    pub doubtful: Vec<OrderId>,
+}
+
 /// Adds the open orders that the strategy can adopt, in one symbol or in all, as far as one adoption has
-/// room. Returns the number of those that are left out.
-pub fn select_for_adoption(desk: DeskView<'_>, adoption: &mut Adoption, symbol: Option<&Symbol>) -> usize {
+/// room.
+pub fn select_for_adoption(desk: DeskView<'_>, adoption: &mut Adoption, symbol: Option<&Symbol>) -> LeftOut {
     let account = &adoption.account;
     let symbols = desk.orders.symbols_in_use(account).map(|(symbol, _)| symbol);
     let wanted = symbols.filter(|other| symbol.is_none_or(|symbol| symbol == *other));
     let resting = wanted.flat_map(|symbol| desk.orders.resting(account, symbol));
+    let adoptable =
+        resting.filter(|order| checks::obstacle_to_adopting(desk, order, &adoption.strategy).is_none());
 
-    let mut left_out = 0;
-    for order in
-        resting.filter(|order| checks::obstacle_to_adopting(desk, order, &adoption.strategy).is_none())
-    {
-        let mut added = BTreeSet::from_iter(desk.orders.legs_of(order).map(|leg| leg.id));
-        added.insert(order.id);
-        added.retain(|id| !adoption.orders.contains(id));
+    let mut left_out = LeftOut::default();
+    for order in Vec::from_iter(adoptable) {
+        let mut with_order = adoption.clone();
+        with_order.orders.extend(desk.orders.legs_of(order).map(|leg| leg.id).chain([order.id]));
 
-        if adoption.orders.len() + added.len() <= ADOPTED_ORDERS_MAX {
-            adoption.orders.append(&mut added);
+        if with_order.orders.len() > ADOPTED_ORDERS_MAX {
+            left_out.beyond_limit += 1;
+        } else if may_be_of_owner(desk, order, &with_order) {
+            left_out.doubtful.push(order.id);
         } else {
-            left_out += 1;
+            *adoption = with_order;
         }
     }
     left_out
+}
+
+/// Returns whether an order of an adoption is a Spot sale of more than the strategy has, or is no bot's after
+/// a restore.
+fn may_be_of_owner(desk: DeskView<'_>, order: &Order, adoption: &Adoption) -> bool {
+    let position = checks::position_under(order, &adoption.strategy);
+    let is_spot_sale = order.market == Market::Spot && order.side() == Some(Side::Sell);
+    (desk.trading.switches.is_recovering && !order.is_restored())
+        || (is_spot_sale && sales_beyond(desk, &position, adoption).is_some())
 }
 
 /// Adds the other legs of the lists that an adoption has a leg of.

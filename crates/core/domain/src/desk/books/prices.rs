@@ -5,7 +5,7 @@
 //! trusted bot's counted like the exchange's.
 
 use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use planted::Bug;
 
@@ -20,20 +20,27 @@ use crate::trading::incident::IgnoredPrice;
 use crate::trading::{Market, MarketPrice, PositionKey, SwitchResult, Trading};
 use crate::{Decimal, Symbol, VenueId, level};
 
-/// Records one reading of a venue's prices as one valuation. Symbols outside the desk are left out.
+/// Records one reading of a venue's prices as one valuation. Symbols outside the desk are left out,
+/// unless they give a fee its price.
 pub(crate) fn record_prices(
     desk: &mut DeskMut<'_>,
     venue: &VenueId,
     venue_ms: i64,
     prices: &BTreeMap<Symbol, Decimal>,
 ) -> TradingAnswer {
-    let Trading { market_prices, configuration, .. } = &mut **desk.trading;
-    if configuration.venue(venue).is_none() {
+    if desk.trading.configuration.venue(venue).is_none() {
         return TradingAnswer::Unknown;
     }
 
+    let is_outside = |symbol: &Symbol| desk.trading.configuration.instrument(venue, symbol).is_none();
+    let prices_fees = desk.clock.level >= level::WHOLE_LOSSES && prices.keys().any(is_outside);
+    let fee_symbols = if prices_fees { desk.trading.fee_symbols(venue) } else { BTreeSet::new() };
+
+    let Trading { market_prices, configuration, .. } = &mut **desk.trading;
     for (symbol, &price) in prices {
-        market_prices.record(configuration, (venue.clone(), symbol.clone()), MarketPrice { price, venue_ms });
+        if configuration.instrument(venue, symbol).is_some() || fee_symbols.contains(symbol) {
+            market_prices.insert((venue.clone(), symbol.clone()), MarketPrice { price, venue_ms });
+        }
     }
 
     let wall_ms = desk.clock.wall_ms().unwrap_or_default();

@@ -4,6 +4,7 @@
 
 use super::saved_state;
 use crate::desk::{DeskMut, DeskView};
+use crate::orders::OrderId;
 use crate::{Answer, Audit, Lease, LeaseName, Refusal, StateWrite, Token};
 
 /// Changes the state of a lease, whole or not at all. Answers like a renewal: not granted if the writer's
@@ -75,6 +76,16 @@ pub(crate) fn ask_for_hand_over(
 
     desk.trading.bots.hand_overs = hand_overs;
     Ok(Answer::Lease { granted: true, lease })
+}
+
+/// Makes an order of this lease unclaimed. Answers like a renewal.
+pub(crate) fn disown_order(desk: &mut DeskMut<'_>, name: &LeaseName, token: Token, order: OrderId) -> Answer {
+    let lease = desk.view().lease_of(name);
+    let granted = is_held_under(lease.as_ref(), token);
+    if granted {
+        saved_state::note_disowned(desk, name, order);
+    }
+    Answer::Lease { granted, lease }
 }
 
 /// Returns whether an operator has asked the holder with this token to give way.

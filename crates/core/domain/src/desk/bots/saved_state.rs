@@ -15,7 +15,7 @@ use crate::trading::bots::UnsavedOrder;
 use crate::trading::check::Checked;
 use crate::trading::controls::{Circumstances, Control};
 use crate::trading::{Overlap, PositionKey};
-use crate::{Answer, Audit, LeaseName, Refusal};
+use crate::{Answer, Audit, LeaseName, Refusal, Token};
 
 /// Refuses an entry whose bot may not know all of its orders, or whose successor would not. The state of
 /// an exit can use a reserve.
@@ -81,6 +81,23 @@ pub(crate) fn note_unsaved(desk: &mut DeskMut<'_>, id: OrderId) {
             surplus -= usize::from(is_dropped);
             !is_dropped
         });
+    }
+}
+
+/// Records an order as unclaimed although its grant goes on, unless it has closed without a fill.
+pub(super) fn note_disowned(desk: &mut DeskMut<'_>, lease: &LeaseName, id: OrderId) {
+    let Some(order) = desk.orders.get(id) else { return };
+    let position = order.position_key();
+    let is_of_consequence = order.is_open() || !order.filled_quantity().is_zero();
+    if !is_of_consequence || !desk.view().is_traded_under(&position, lease) {
+        return;
+    }
+
+    // One order of a position is enough to stop its entries, so a full table takes no second one.
+    let unsaved = &mut desk.trading.bots.unsaved;
+    if unsaved.len() < ALL_UNSAVED_ORDERS_MAX || unsaved.values().all(|other| other.position != position) {
+        // No grant has the serial of this command in its token.
+        unsaved.insert(id, UnsavedOrder { position, token: Token::new(desk.clock.epoch, desk.clock.serial) });
     }
 }
 

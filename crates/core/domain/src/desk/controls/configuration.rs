@@ -2,7 +2,7 @@
 
 use crate::audit::truncated;
 use crate::desk::protection::{self, Event};
-use crate::desk::{DeskMut, adoption, bots, kill_switch};
+use crate::desk::{DeskMut, adoption, bots, kill_switch, order_store};
 use crate::limits::{PROBLEMS_MAX, TEXT_BYTES_MAX};
 use crate::orders::Tag;
 use crate::trading::Configuration;
@@ -45,6 +45,13 @@ pub(crate) fn configure(
     if desk.clock.level >= level::DESK_BEGINS_WELL {
         desk.trading.forget_older_prices(&before);
         desk.trading.begin_first_day(audit.wall_ms);
+    }
+    if desk.clock.level >= level::RENAMING_KEEPS_LOSS {
+        desk.trading.pass_losses_to_successors(&before);
+    }
+    // The lost log may have had the strategies that the operator adds again.
+    if desk.trading.switches.is_recovering {
+        order_store::refuse_lost_keys(desk, audit.wall_ms, |id| before.strategy(id).is_none());
     }
     if desk.clock.level < level::CURSORS_OF_ALL_SYMBOLS {
         let Trading { ledgers, configuration, .. } = &mut **desk.trading;

@@ -9,4 +9,4 @@ mod room;
 
 pub(crate) use archive::advance;
 pub(crate) use changes::{follow_position, put_order, put_order_with, take_back_cancels};
-pub(crate) use room::{has_room_for_external, with_room};
+pub(crate) use room::{has_room_for_external, refuse_lost_keys, with_room};

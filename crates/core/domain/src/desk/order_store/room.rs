@@ -2,13 +2,15 @@
 //!
 //! It must never accept a key that was used before. A full store evicts the keys with the oldest timestamps,
 //! so from then on it refuses unknown keys that are no newer. A key without a timestamp is never evicted.
+//! A restore or a recovery loses the newest keys, so it refuses all unknown ones from before it.
 
 use crate::desk::{DeskMut, DeskView};
-use crate::level;
-use crate::limits::ORDERS_MAX;
+use crate::limits::{ORDERS_MAX, TOMBSTONE_MS};
+use crate::orders::tombstone::Watermark;
 use crate::orders::{Intent, Order, Reason};
 use crate::trading::check::Checked;
 use crate::trading::{Class, Overlap, Owner};
+use crate::{StrategyId, level};
 
 /// Adds to the result of the pre-trade check the reasons of the key store: the order's unknown key may
 /// have been evicted, or there is no room.
@@ -22,6 +24,23 @@ pub(crate) fn with_room(desk: DeskView<'_>, intent: &Intent, overlap: Overlap, c
 
     // `KeyTooOld` comes first, because the other reasons suggest that the order was never placed.
     Err(too_old.into_iter().chain(checked.err().unwrap_or_default()).chain(full).collect())
+}
+
+/// Refuses the unknown keys up to `wall_ms` of the strategies that `is_concerned` selects. The lost end of
+/// the log may have had their orders.
+pub(crate) fn refuse_lost_keys(
+    desk: &mut DeskMut<'_>,
+    wall_ms: i64,
+    is_concerned: impl Fn(&StrategyId) -> bool,
+) {
+    if desk.clock.level < level::LOST_KEYS_ARE_REFUSED {
+        return;
+    }
+
+    let watermark = Watermark { made_ms: wall_ms, until: desk.clock.now.plus_ms(TOMBSTONE_MS) };
+    for strategy in desk.trading.configuration.strategies().filter(|strategy| is_concerned(&strategy.id)) {
+        desk.orders.tombstones.raise_watermark(strategy.id.clone(), watermark);
+    }
 }
 
 /// Returns whether there is room for an order, and later for its tombstone: in the stores, or in its

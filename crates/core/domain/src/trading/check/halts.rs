@@ -141,7 +141,7 @@ impl RiskView<'_> {
             objections.add(control, [reason]);
         }
 
-        // A finding or a differing setting limits a futures symbol to reducing orders.
+        // A finding, a differing setting or a misnamed asset limits a symbol to reducing orders.
         let restriction = self.trading.restriction(&account.id, symbol);
         objections.add(Control::ReduceOnly, restriction.map(Reason::Closed));
     }

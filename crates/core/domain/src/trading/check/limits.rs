@@ -139,7 +139,8 @@ impl RiskView<'_> {
             if limits.daily_loss_max.is_some() {
                 let loss = self.trading.day_loss(&key, &instrument.quote);
                 let reason = exceeded(Limit::DailyLoss, scope, limits.daily_loss_max, loss);
-                objections.add(Control::DailyLoss, reason);
+                let blindness = || self.trading.blindness_of(&key).map(Reason::Closed);
+                objections.add(Control::DailyLoss, reason.or_else(blindness));
             }
 
             if let Some(reference) = reference {

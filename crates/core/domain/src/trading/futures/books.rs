@@ -119,11 +119,12 @@ impl Trading {
     /// Returns the first reason why a symbol of an account takes only reducing orders.
     pub fn restriction(&self, account: &AccountId, symbol: &Symbol) -> Option<TradingBlock> {
         let covers = |restricted: Option<&Symbol>| restricted.is_none_or(|restricted| restricted == symbol);
-        self.restrictions(account).find(|(restricted, _)| covers(*restricted)).map(|(_, block)| block)
+        let of_books = self.restrictions(account).find(|(restricted, _)| covers(*restricted));
+        of_books.map(|(_, block)| block).or_else(|| self.misnamed_assets(account))
     }
 
-    /// Returns every reason why a symbol of an account, or without one the whole account, takes only reducing
-    /// orders.
+    /// Returns every finding and setting for which a symbol of a futures account, or without one the whole
+    /// account, takes only reducing orders.
     pub fn restrictions(
         &self,
         account: &AccountId,

@@ -29,6 +29,7 @@ pub mod comparison;
 mod digest;
 pub mod entry;
 pub mod lot;
+pub mod lows;
 pub mod progress;
 pub mod revisions;
 pub mod row;

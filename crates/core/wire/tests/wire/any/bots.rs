@@ -38,6 +38,11 @@ pub(super) fn action() -> BoxedStrategy<BotAction> {
             audit
         }),
         (order_id(), audit()).prop_map(|(order, audit)| BotAction::Acknowledge { order, audit }),
+        (lease_name(), token(), any::<u64>()).prop_map(|(lease, token, id)| BotAction::Disown {
+            lease,
+            token,
+            order: domain::orders::OrderId(domain::Serial(id))
+        }),
         (lease_name(), token(), progress()).prop_map(|(lease, token, progress)| BotAction::NoteProgress {
             lease,
             token,

@@ -20,6 +20,7 @@ use domain::trading::configuration::{Configuration, Day, Draft, Problem, Revisio
 use domain::trading::counters::{Counters, LastTrade, NotionalKey};
 use domain::trading::delayed_switch::{DelayedSwitch, Releases};
 use domain::trading::failures::{Failures, Streak};
+use domain::trading::gaps::Gaps;
 use domain::trading::incident::{ExcessSales, FailedStop, IgnoredPrice, Incidents};
 use domain::trading::lease_loss::{Grant, LeaseLoss};
 use domain::trading::ledger::{Ledger, LedgerEntry, Ledgers};
@@ -536,6 +537,7 @@ fn accounting_action() -> BoxedStrategy<TradingAction> {
             }
         ),
         action_of_level_7(),
+        action_of_level_9(),
         futures::trading_action(),
         (any::<i64>(), audit()).prop_map(|(day, audit)| TradingAction::SetDay { day: Day(day), audit }),
         (subject(), select(&Stage::ALL), audit())
@@ -608,7 +610,9 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
     let blocks = (option::of(block()), btree_map(name(), block(), 1..3))
         .prop_map(|(account, symbols)| TradingBlocks { account, symbols });
     let reconciled = (btree_map(name(), any::<u64>(), 0..3), btree_map(name(), blocks, 0..3))
-        .prop_map(|(terms, blocks)| Reconciled { terms, blocks });
+        .prop_map(|(terms, blocks)| Reconciled { terms, blocks, ..Reconciled::default() });
+    let reconciled = (reconciled, btree_map(name(), gaps(), 0..3))
+        .prop_map(|(reconciled, gaps)| Reconciled { gaps, ..reconciled });
     let last_trade = || {
         (any::<i64>(), name(), decimal()).prop_map(|(venue_ms, trade, price)| LastTrade {
             venue_ms,
@@ -851,6 +855,29 @@ fn reserves() -> BoxedStrategy<Reserves> {
 fn lease_loss() -> BoxedStrategy<LeaseLoss> {
     let grant = (super::token(), time()).prop_map(|(token, at)| Grant { token, at });
     (time(), option::of(grant)).prop_map(|(since, grant)| LeaseLoss { since, grant }).boxed()
+}
+
+fn gaps() -> BoxedStrategy<Gaps> {
+    (btree_set(name(), 1..3), btree_set(name(), 0..3))
+        .prop_map(|(unpriced, misnamed)| Gaps { unpriced, misnamed })
+        .boxed()
+}
+
+/// Generates the gaps of a venue, or a loss of the day.
+fn action_of_level_9() -> BoxedStrategy<TradingAction> {
+    let gaps = (name(), gaps(), any::<u64>()).prop_map(|(venue, gaps, term)| TradingAction::RecordGaps {
+        venue,
+        gaps,
+        term,
+    });
+    let loss = (limit_key(), name(), any::<i32>(), decimal()).prop_map(|(limit, quote, day, loss)| {
+        TradingAction::RecordLoss {
+            key: NotionalKey { limit, quote },
+            day: Day(day.into()),
+            loss: loss.into(),
+        }
+    });
+    prop_oneof![gaps, loss].boxed()
 }
 
 /// Generates a delayed kill switch, a reading of several prices, or a counted rejection.

@@ -238,3 +238,25 @@ async fn query_shows_what_countdown_canceled() {
         assert_eq!(summary(&fixture.find(order_query(&stop)).await), [status]);
     }
 }
+
+/// The position has a stop at every moment: the old one stays unless the exchange has confirmed the new one.
+#[tokio::test(start_paused = true)]
+async fn reducing_stop_is_placed_before_cancel() {
+    for is_answered in [true, false] {
+        let fixture = Fixture::new().await;
+        fixture.buy(1).await;
+        let [old, new] = [2, 3].map(|serial| {
+            let mut stop = fixture.stop(serial);
+            stop.intent.reduce_only = true;
+            stop
+        });
+        fixture.place(&old).await;
+        if !is_answered {
+            fixture.inject_fault("POST", STOP, json!("drop_response")).await;
+        }
+
+        let replaced = fixture.account.replace(&order_ref(&old), Serial(3), &new, OPEN_GATE).await;
+        assert_eq!(matches!(replaced.order, Outcome::Accepted(_)), is_answered, "{replaced:?}");
+        assert_eq!(fixture.requests("DELETE", STOP).await, u64::from(is_answered));
+    }
+}

@@ -1,0 +1,81 @@
+//! Tests of `Assign`: one strategy must not get the restored trades of several.
+
+use std::sync::Arc;
+
+use api::Accounts;
+use domain::orders::command::{OrderAction, OrderAnswer};
+use domain::orders::id::{ClientOrderId, Tag};
+use domain::orders::report::{OrderName, ReportSource, Terms};
+use domain::orders::{OrderId, OrderType, PositionSide, Report, Side};
+use domain::trading::balance::BalanceEntry;
+use domain::trading::command::TradingAction;
+use domain::trading::strategy::Strategy;
+use domain::{Action, Answer, Epoch, EpochShare, Serial};
+use testing::desk::{audit, draft, name};
+use testing::node::WALL_MS;
+use tonic::Request;
+use wire::v1;
+use wire::v1::account_service_server::AccountService;
+
+use crate::fixture::Fixture;
+use crate::futures::trade;
+
+/// Returns the report of a filled purchase that has this cluster's tag, and that the log does not know.
+fn restored_purchase() -> Action {
+    let terms = Terms {
+        side: Side::Buy,
+        order_type: Some(OrderType::Market),
+        time_in_force: None,
+        quantity: Some(name("1")),
+        price: None,
+        position_side: PositionSide::Both,
+        conditions: Default::default(),
+    };
+    let id = ClientOrderId { tag: Tag::of(1), epoch: Epoch::default(), order: OrderId(Serial(9_000)) };
+    Action::Order(Box::new(OrderAction::Report(Report {
+        account: name("desk"),
+        symbol: name("BTCUSDT"),
+        order: OrderName::Client(id),
+        by: ReportSource::Venue,
+        venue_ms: Some(WALL_MS),
+        venue_order_id: Some(name("900")),
+        client_id: None,
+        created_ms: None,
+        terms: Some(terms),
+        fact: trade("900", "1"),
+    })))
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn shared_symbol_needs_named_orders() {
+    let fixture = Fixture::new().await;
+    let mut desk = draft("desk");
+    desk.strategies.push(Strategy { id: name("other"), ..desk.strategies[0].clone() });
+    fixture.configure(desk).await;
+    let entry = BalanceEntry::Opening { opened_ms: 1_000, assets: Default::default(), is_provisional: false };
+    fixture.trading(TradingAction::RecordBalance { account: name("desk"), entry }).await;
+
+    fixture.run(Action::BeginEpoch { after: Epoch::default(), share: EpochShare::ALL, audit: audit() }).await;
+
+    let Answer::Order(answer) = fixture.run(restored_purchase()).await else { panic!("no order") };
+    let OrderAnswer::Reported { order } = *answer else { panic!("{answer:?}") };
+    let accounts = Accounts::new(fixture.replica.clone(), Arc::new(|| WALL_MS));
+    let preview = async |order_ids| {
+        let request = v1::AssignRequest {
+            account: "desk".into(),
+            strategy: "mm".into(),
+            symbol: "BTCUSDT".into(),
+            from: v1::PositionSource::Restored.into(),
+            order_ids,
+            dry_run: true,
+            ..Default::default()
+        };
+        accounts.assign(Request::new(request)).await.map(|reply| reply.into_inner().quantity)
+    };
+    assert_eq!(preview(Vec::new()).await.unwrap(), "1", "no other strategy has ever traded the symbol");
+
+    fixture.give_coins("other", "2").await;
+    let refused = preview(Vec::new()).await.unwrap_err();
+    assert!(refused.message().starts_with("strategy other has traded BTCUSDT too"), "{refused:?}");
+    assert_eq!(preview(vec![order.0.0]).await.unwrap(), "1");
+}
