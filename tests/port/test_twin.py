@@ -12,14 +12,14 @@ from itertools import pairwise
 from pathlib import Path
 
 from desk import HERE
-from twin import DIP, FALL_S, PROMPT_S, BesideTwin
+from twin import BY_HAND, PROMPT_S, BesideTwin
 
 # The default of `tenure run`, and the time by which a standby can be slower than that and a cold start.
 TTL_S, TAKE_OVER_S = 10, 3
 
 FREQTRADE = [sys.executable, "-B", "-m", "freqtrade"]
 FUTURES_ORDER_PATHS = ("/fapi/v1/order", "/fapi/v1/algoOrder")
-SMALL_COINS = {f"A{number:04}": ("100", "0.01", "0.001") for number in range(3, 9)}
+SMALL_COINS = {f"A{number:04}": ("0.01", "0.001") for number in range(3, 9)}
 
 
 def setUpModule() -> None:
@@ -28,8 +28,8 @@ def setUpModule() -> None:
 
 
 class Spot(BesideTwin, unittest.TestCase):
-    kind, account = "binance-spot", "[accounts.main.limits]\nlong_only = true"
-    coins = {"BTC": ("60000", "0.01", "0.00001"), "ETH": ("3000", "0.01", "0.0001")} | SMALL_COINS
+    kind, product = "binance-spot", "spot"
+    coins = {"BTC": ("0.01", "0.00001"), "ETH": ("0.01", "0.0001")} | SMALL_COINS
     order_paths = ("/api/v3/order",)
     steady_orders = 12
 
@@ -48,6 +48,12 @@ class Spot(BesideTwin, unittest.TestCase):
     def test_kill_switch(self) -> None:
         self.compare_under(["kill-switch", "engage", "--yes"], ["kill-switch", "release"])
 
+    def test_sale_by_hand(self) -> None:
+        """A part of the position is sold at both exchanges, and nobody assigns the sale."""
+        sale = {"product": self.product, "account": "main", "symbol": "BTCUSDT", "side": "SELL", "type": "MARKET", "quantity": "0.003"}
+        body = json.dumps(sale | {"newClientOrderId": BY_HAND})
+        self.compare([f"at = '20s'\nexchange.path = '/orders'\nexchange.body = '{body}'"], 35, PROMPT_S)
+
     def test_killed_machine(self) -> None:
         """The two are killed at different times, so that neither start slows the other."""
         self.twin_killed_after_s = 50
@@ -56,12 +62,6 @@ class Spot(BesideTwin, unittest.TestCase):
         standby_s, cold_s = (longest_pause_s(logs.glob(pattern)) for pattern in ("bot?.log", "twin.log"))
         print(f"first turn after a kill, standby | cold start: {standby_s:.1f} s | {cold_s:.1f} s", file=sys.stderr)
         self.assertLessEqual(standby_s - cold_s, TTL_S + TAKE_OVER_S)
-
-    def compare_under(self, command: list[str], undo: Iterable[str] = ("resume",)) -> None:
-        """The control lasts until after the fall."""
-        control = f'at = "10s"\noperator = {json.dumps(command)}'
-        release = f'at = "{35 + FALL_S}s"\noperator = {json.dumps([*undo, "--reason", "test"])}'
-        self.compare([control, DIP, release], 30, PROMPT_S)
 
     def write_bot(self, directory: Path) -> str:
         (directory / "user_data").mkdir()
@@ -83,9 +83,9 @@ class Spot(BesideTwin, unittest.TestCase):
 
 
 class Futures(Spot):
-    kind = "binance-usdm"
-    account = 'position_mode = "one-way"\nleverage = 5\nmargin_type = "isolated"\n[accounts.main.limits]'
-    coins = {"BTC": ("60000", "0.1", "0.001"), "ETH": ("3000", "0.01", "0.001")} | SMALL_COINS
+    kind, product = "binance-usdm", "futures"
+    account = 'position_mode = "one-way"\nleverage = 5\nmargin_type = "isolated"'
+    coins = {"BTC": ("0.1", "0.001"), "ETH": ("0.01", "0.001")} | SMALL_COINS
     order_paths = FUTURES_ORDER_PATHS
 
     settlement = ":USDT"
@@ -94,8 +94,8 @@ class Futures(Spot):
 
 class HedgedGrid(BesideTwin, unittest.TestCase):
     kind = "binance-usdm"
-    account = 'position_mode = "hedge"\nleverage = 5\nmargin_type = "cross"\n[accounts.main.limits]'
-    coins = {"BTC": ("60000", "0.1", "0.001")}
+    account = 'position_mode = "hedge"\nleverage = 5\nmargin_type = "cross"'
+    coins = {"BTC": ("0.1", "0.001")}
     order_paths = FUTURES_ORDER_PATHS
 
     # These fill the first level on each side, and the dip then fills the second long one.

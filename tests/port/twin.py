@@ -1,5 +1,6 @@
 """The runs in which a bot trades beside its twin. Each is an experiment that ends with a fall of 20 %, and prints its row of differences.
 
+The desk has only the required keys. On Spot the account has the holdings with which the simulated exchange opens it: 100 BTC and 1,000 ETH.
 TENURE_MINUTES shortens the quiet run.
 """
 
@@ -10,7 +11,10 @@ import shutil
 import subprocess
 import sys
 import tempfile
+from collections.abc import Iterable
+from decimal import Decimal
 from pathlib import Path
+from typing import Any
 
 from desk import TENURE
 
@@ -28,15 +32,18 @@ OBSTACLE = 'at = "10s"\nfor = "30s"'
 
 UNAVAILABLE = {"answer": {"executed": False, "signal": "unavailable"}}
 
+# The client order id of a sale by hand.
+BY_HAND = "by-hand"
+
 
 class BesideTwin:
-    """The runs without an operator. A test case adds its market, and `write_bot`."""
+    """The runs that every bot meets. A test case adds its market, and `write_bot`."""
 
     kind: str
-    # The last lines of the account in the desk, with the head of its limits.
-    account: str
-    # The opening price of each coin, its tick size and its lot step.
-    coins: dict[str, tuple[str, str, str]]
+    # The keys that a futures account needs in the desk.
+    account = ""
+    # The tick size and the lot step of each coin.
+    coins: dict[str, tuple[str, str]]
     order_paths: tuple[str, ...]
 
     # The orders after which the first fault can begin, and the moves that give the bot its positions.
@@ -69,6 +76,17 @@ class BesideTwin:
     def test_killed_leader(self) -> None:
         self.compare(['at = "15s"\nfor = "20s"\nkill = "leader"', DIP], 30, PROMPT_S)
 
+    def test_flatten(self) -> None:
+        """The halt is long enough for the bot to notice that its positions are gone. It opens new ones before the fall."""
+        self.compare([operator(10, ["stop", "--flatten", "--yes"]), operator(40, ["resume"])], 70, PROMPT_S)
+
+    def test_kill_switch_with_cancel(self) -> None:
+        self.compare_under(["kill-switch", "engage", "--cancel", "--yes"], ["kill-switch", "release"])
+
+    def compare_under(self, command: list[str], undo: Iterable[str] = ("resume",)) -> None:
+        """The control lasts until after the fall."""
+        self.compare([operator(10, command), DIP, operator(35 + FALL_S, undo)], 30, PROMPT_S)
+
     def compare(self, faults: list[str], fall_at_s: int, allowed_s: int) -> Path:
         """Runs the experiment, and returns the directory of its logs."""
         directory = Path(tempfile.mkdtemp(prefix="tenure-twin-"))
@@ -95,18 +113,44 @@ class BesideTwin:
         figures += [f"{check['name']} {check['value']}" for check in verdict["checks"] if check["name"] in ("exit_delay", "problems", "bot_exits")]
         print(f"\n{self.id()}, behind Tenure | alone: {'; '.join(figures)}", file=sys.stderr)
         self.assertTrue(verdict["passed"], f"{verdict['reason']}; see {verdict['logs']}")
-        return Path(verdict["logs"])
+
+        logs = Path(verdict["logs"])
+        self.assertEqual(sales_of_holdings(json.loads((logs / "ledger.json").read_text())), [])
+        return logs
 
     def desk(self) -> str:
         text = f'day_offset_minutes = 0\n[venues.sim]\nkind = "{self.kind}"\n'
-        for coin, (price, tick, step) in self.coins.items():
+        for coin, (tick, step) in self.coins.items():
             text += (
                 f'[venues.sim.symbols.{coin}USDT]\nbase = "{coin}"\nquote = "USDT"\ntick = "{tick}"\nstep = "{step}"\n'
-                f'quantity_min = "{step}"\nquantity_max = "1000"\nnotional_min = "5"\nreference_price = "{price}"\n'
+                f'quantity_min = "{step}"\nquantity_max = "1000"\nnotional_min = "5"\n'
                 'order_types = ["LIMIT", "LIMIT_MAKER", "MARKET", "STOP_LOSS", "STOP_LOSS_LIMIT"]\n'
             )
-        return text + (
-            f'[accounts.main]\nvenue = "sim"\nmode = "gateway"\n{self.account}\n'
-            "price_collar_bps = 1000\nmessage_rate = { count = 100, per_ms = 10000 }\nlimit_exits = false\n"
-            '[strategies.trend]\naccounts = ["main"]\nlease = "trend"\nprotect_positions = true\n'
-        )
+        text += f'[accounts.main]\nvenue = "sim"\nmode = "gateway"\n{self.account}\n'
+        return text + '[strategies.trend]\naccounts = ["main"]\nlease = "trend"\n'
+
+
+def operator(at_s: int, command: Iterable[str]) -> str:
+    """Returns the fault in which an operator runs a command."""
+    return f'at = "{at_s}s"\noperator = {json.dumps([*command, "--reason", "test"])}'
+
+
+def sales_of_holdings(ledger: dict[str, Any]) -> list[dict[str, Any]]:
+    """Returns the Spot trades after which the bot had sold more of a coin than it had received.
+
+    A sale by hand does not count, because nobody has assigned it to the bot.
+    """
+    by_hand = {(order["symbol"], order["orderId"]) for order in ledger["orders"] if order["clientOrderId"] == BY_HAND}
+    positions: dict[str, Decimal] = {}
+    sales = []
+    for trade in ledger["trades"]:
+        symbol = trade["symbol"]
+        if trade["account"] != "main" or (symbol, trade["orderId"]) in by_hand:
+            continue
+
+        bought = Decimal(trade["qty"]) if trade["isBuyer"] else -Decimal(trade["qty"])
+        fee = Decimal(trade["commission"]) if symbol == f"{trade['commissionAsset']}USDT" else 0
+        positions[symbol] = positions.get(symbol, 0) + bought - fee
+        if positions[symbol] < 0:
+            sales.append(trade)
+    return sales
