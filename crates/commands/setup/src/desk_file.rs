@@ -195,8 +195,8 @@ impl DeskFile {
         self.append(&format!("\n{}{}{STANDBY}", strategy(name, account), self.dead_man_switch(account)))
     }
 
-    /// Gives the settings of a bot to a strategy that was written before it had one, as the owner of a futures
-    /// account is. Returns false if the file lacks the strategy, or has its `standbys_min` already.
+    /// Gives the settings of a bot to a strategy that was written before it had one, as the owner of a
+    /// futures account is. Returns false if the file lacks the strategy, or has its `standbys_min` already.
     pub(crate) fn add_bot_settings(&mut self, name: &str, account: &str) -> Result<bool> {
         let mut document: DocumentMut = self.text.parse()?;
         let table = document["strategies"].get_mut(name).and_then(|item| item.as_table_like_mut());
@@ -326,7 +326,7 @@ mod tests {
         file.append(&format!("{edited}{}standbys_min = 0\n", edited.replace("own", "alone"))).unwrap();
 
         assert_eq!(
-            ["own", "own", "alone", "none"].map(|name| file.add_standby(name).unwrap()),
+            ["own", "own", "alone", "none"].map(|name| file.add_bot_settings(name, "main").unwrap()),
             [true, false, false, false]
         );
         assert_eq!(["own", "alone"].map(|name| file.strategy(name).unwrap().standbys_min), [1, 0]);
@@ -340,7 +340,7 @@ mod tests {
         file.add_bot("far-bot", "far").unwrap();
 
         let delay_ms = |name| file.strategy(name).unwrap().cancel_after_lease_loss_ms;
-        assert_eq!(["near-bot", "far-bot"].map(delay_ms), [Some(60_000), None]);
+        assert_eq!(["near-bot", "far-bot", MANUAL].map(delay_ms), [Some(60_000), None, None]);
     }
 
     #[test]

@@ -33,8 +33,8 @@ use domain::trading::ledger::{Ledger, Ledgers};
 use domain::trading::mass_cancel::{MassCancel, Stage};
 use domain::trading::profit::{DayProfit, PositionSums, Profits};
 use domain::trading::protection::{
-    EndedStop, FailedExits, OwedStop, Protection, SalesByHand, StopEnd, StopHabit, StopTerms, SuccessorPass,
-    Watch,
+    Doubt, EndedStop, FailedExits, OwedStop, Protection, SalesByHand, StopEnd, StopHabit, StopTerms,
+    SuccessorPass, Watch,
 };
 use domain::trading::reconciled::Reconciled;
 use domain::trading::reserve::Reserves;
@@ -188,9 +188,12 @@ fn excess_sales(image: &mut Image) -> &mut ExcessSales {
     incidents(image).excess_sales.insert(ExcessSales { first_at: LogTime::ZERO, last_at: LogTime::ZERO })
 }
 
-/// Puts a new owed stop into the position's watch, and returns it.
 fn sales_by_hand(image: &mut Image) -> &mut SalesByHand {
     image.trading.protection.sales_by_hand.entry(by_hand()).or_default()
+}
+
+fn doubt(image: &mut Image) -> &mut Doubt {
+    image.trading.protection.doubts.entry(by_hand()).or_default()
 }
 
 fn stop_habit(image: &mut Image) -> &mut StopHabit {
@@ -198,6 +201,7 @@ fn stop_habit(image: &mut Image) -> &mut StopHabit {
     image.trading.protection.stop_habits.entry(by_hand()).or_insert(habit)
 }
 
+/// Puts a new owed stop into the position's watch, and returns it.
 fn owed_stop(image: &mut Image) -> &mut OwedStop {
     let terms = StopTerms {
         trader: name("ann"),
@@ -527,9 +531,14 @@ pub(crate) const CHANGES: &[Change] = &[
     ("old fees", |image| _ = image.trading.protection.old_fees.insert(by_hand(), Decimal::ONE.into())),
     ("remainder", |image| _ = image.trading.protection.remainders.insert(by_hand(), Decimal::ONE.into())),
     ("closed fees", |image| _ = image.trading.protection.closed_fees.insert(by_hand(), Decimal::ONE.into())),
-    ("doubt", |image| _ = image.trading.protection.doubts.insert(by_hand(), Decimal::ONE.into())),
+    ("doubt", |image| _ = doubt(image)),
+    ("doubt, quantity", |image| doubt(image).quantity = Decimal::ONE.into()),
+    ("doubt, exposed", |image| doubt(image).exposed = Decimal::ONE.into()),
+    ("doubt, offered", |image| doubt(image).offered = Decimal::ONE.into()),
+    ("sales by hand, serial", |image| sales_by_hand(image).serial = Serial(1)),
     ("sales by hand", |image| _ = sales_by_hand(image)),
     ("sales by hand, quantity", |image| sales_by_hand(image).quantity = Decimal::ONE.into()),
+    ("sales by hand, sold again", |image| sales_by_hand(image).sold_again = Decimal::ONE.into()),
     ("sales by hand, time", |image| sales_by_hand(image).last_ms = 1),
     ("stop habit", |image| _ = stop_habit(image)),
     ("stop habit, side", |image| stop_habit(image).side = Some(Side::Sell)),

@@ -116,6 +116,7 @@ scripts! { Script, "tests/desk_log",
     direct_breaker_needs_evidence
     direct_stop_stays
     disowned_order_is_unclaimed
+    doubt_ends_with_its_stop
     doubt_spares_later_purchase
     excess_sales_are_a_problem
     exchange_overrules_bot
@@ -201,6 +202,7 @@ scripts! { Script, "tests/desk_log",
     kept_stop_loss
     kept_stops
     keys
+    late_sale_by_hand_spares_later_coins
     leases
     ledger_is_renumbered
     ledgers
@@ -238,6 +240,7 @@ scripts! { Script, "tests/desk_log",
     replace
     reported_prices
     reports
+    resized_stop_outlasts_mass_cancel
     resolve_fills
     resolve_forgotten
     resolve_quarantined
@@ -246,6 +249,7 @@ scripts! { Script, "tests/desk_log",
     restore_invents_no_loss
     restore_keeps_final_revision
     restore_refuses_lost_keys
+    restore_reports_outgrown_stop
     restore_skips_lost_revisions
     restored
     restored_gain_stays_in_its_day
@@ -274,6 +278,7 @@ scripts! { Script, "tests/desk_log",
     sale_is_cut_by_fees
     spot_has_no_expiry
     stand_in_covers_added_coins
+    stand_in_covers_own_coins
     stand_in_follows_canceled_exit
     stand_in_follows_failed_bot
     stand_in_follows_failed_first_stop
@@ -307,6 +312,7 @@ scripts! { Script, "tests/desk_log",
     stand_in_waits_only_briefly
     stand_ins_are_limited
     state_goes_with_order
+    stop_fill_keeps_sale_unassigned
     stop_for_part_of_position
     stop_habit_is_learned
     stop_is_lost

@@ -395,7 +395,8 @@ proptest! {
         places in vec(any::<Index>(), 8..12),
         level in select(vec![FeatureLevel::UNRECORDED, FeatureLevel::NEWEST]),
     ) {
-        let mut logs = [Log::new(Limits::default()), Log::new(Limits::default())];
+        let limits = Limits { long_only: Some(false), ..Limits::default() };
+ let mut logs = [Log::new(limits.clone()), Log::new(limits)];
         for log in &mut logs {
             log.apply(Action::RaiseLevel { level, audit: audit() });
             for (key, side) in [("a", Side::Buy), ("b", Side::Sell)] {

@@ -1,5 +1,6 @@
-//! Property of `long_only` on Spot, under any sequence of trades by the bot and by hand: a sale passes exactly as
-//! far as the bot has its coins in the worst case, in which each unassigned sale by hand has taken them.
+//! Property of `long_only` on Spot, under any sequence of trades by the bot and by hand: a sale passes
+//! exactly as far as the bot has its coins in the worst case, in which each unassigned sale by hand has taken
+//! them.
 //!
 //! All quantities are in thousandths of a coin.
 
@@ -41,7 +42,8 @@ proptest! {
     }
 }
 
-/// Generates quantities of whole tenths, and fees that are far less than a tenth together, so that no order is dust.
+/// Generates quantities of whole tenths, and fees that are far less than a tenth together, so that no order
+/// is dust.
 fn step() -> impl Strategy<Value = Step> {
     let quantity = || (1..20_i64).prop_map(|tenths| tenths * 100);
     let side = prop::sample::select(vec!["SELL", "SELL", "BUY"]);
@@ -74,7 +76,9 @@ impl Desk {
             Step::Buy { quantity, fee } => {
                 let [ordered, paid] = [quantity, fee].map(coins);
                 self.run(&format!("buy {ordered} BTCUSDT at 1000 key=o{number}"));
-                self.run(&format!("venue o{number} trade t{number} {ordered} fee={paid}/BTC ms={number}"));
+                self.run(&format!(
+                    "venue o{number} trade t{number} {ordered} at=1000 fee={paid}/BTC ms={number}"
+                ));
                 self.position += quantity - fee;
                 self.certain += quantity - fee;
                 self.fees += fee;
@@ -111,7 +115,7 @@ impl Desk {
         assert_eq!(authorized, expected.map(|quantity| decimal(&coins(quantity))), "{answer}");
 
         if let Some(quantity) = expected {
-            self.run(&format!("venue o{number} trade t{number} {} ms={number}", coins(quantity)));
+            self.run(&format!("venue o{number} trade t{number} {} at=1000 ms={number}", coins(quantity)));
             self.position -= quantity;
             self.certain -= quantity;
             self.fees = if self.position == 0 { 0 } else { self.fees };

@@ -66,8 +66,12 @@ fn trades_by_hand_only_lower_closable() {
         desk.trading.counters.adjust(key.clone(), total(own));
         desk.trading.counters.adjust(key.held_by(Holder::ByHand), total(by_hand));
 
-        let view =
-            RiskView { trading: &desk.trading, exposures: &desk.exposures, level: FeatureLevel::NEWEST };
+        // Later levels count a sale by hand when it is booked, and not by its sum.
+        let view = RiskView {
+            trading: &desk.trading,
+            exposures: &desk.exposures,
+            level: domain::level::STAND_IN_STOPS,
+        };
         assert_eq!(view.closable(&key, side), total(closable), "{own} beside {by_hand}");
     }
 }

@@ -44,7 +44,7 @@ record! {
         pub stop_price: Option<String>,
         /// The average price of the open quantity. Null for a whole account, and for a flat position.
         pub entry_price: Option<String>,
-        /// Of a strategy on Spot: the coins that it certainly has. Unassigned sales by hand lower it.
+        /// The coins that a strategy on Spot certainly has. Unassigned sales by hand lower it.
         pub own_quantity: Option<String>,
     }
 }

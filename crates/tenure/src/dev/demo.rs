@@ -110,6 +110,8 @@ async fn compete(client: &Client, holder: &str) -> Infallible {
                 let _ = bot.round(market).await;
                 sleep(PAUSE).await;
             }
+            // A lease that expired after each turn would look like a bot that keeps crashing.
+            let _ = bot.lease.release().await;
         }
         // Longer than the lease lasts, so that the other bot gets it.
         sleep(TTL + PAUSE).await;

@@ -132,6 +132,7 @@ class Position(google.protobuf.message.Message):
     COVERED_QUANTITY_FIELD_NUMBER: builtins.int
     STOP_PRICE_FIELD_NUMBER: builtins.int
     ENTRY_PRICE_FIELD_NUMBER: builtins.int
+    OWN_QUANTITY_FIELD_NUMBER: builtins.int
     account: builtins.str
     strategy: builtins.str
     """Unset: the whole account."""
@@ -162,6 +163,8 @@ class Position(google.protobuf.message.Message):
     """The average price at which the open quantity of a strategy was bought or sold, as in its statement. Unset for a whole account, for a
     flat position, and without a journal. Since 0.6.0.
     """
+    own_quantity: builtins.str
+    """Of a strategy on Spot: the coins that it certainly has, open sales included. Unassigned sales by hand lower it."""
     @property
     def fees(self) -> google.protobuf.internal.containers.ScalarMap[builtins.str, builtins.str]:
         """Fees by asset."""
@@ -196,9 +199,10 @@ class Position(google.protobuf.message.Message):
         covered_quantity: builtins.str | None = ...,
         stop_price: builtins.str | None = ...,
         entry_price: builtins.str | None = ...,
+        own_quantity: builtins.str | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_cost", b"_cost", "_covered_quantity", b"_covered_quantity", "_entry_price", b"_entry_price", "_funding", b"_funding", "_price", b"_price", "_profit", b"_profit", "_stop_price", b"_stop_price", "_strategy", b"_strategy", "cost", b"cost", "covered_quantity", b"covered_quantity", "entry_price", b"entry_price", "funding", b"funding", "margin", b"margin", "price", b"price", "profit", b"profit", "stop_price", b"stop_price", "strategy", b"strategy"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_cost", b"_cost", "_covered_quantity", b"_covered_quantity", "_entry_price", b"_entry_price", "_funding", b"_funding", "_price", b"_price", "_profit", b"_profit", "_stop_price", b"_stop_price", "_strategy", b"_strategy", "account", b"account", "by_hand", b"by_hand", "cost", b"cost", "covered_quantity", b"covered_quantity", "entry_price", b"entry_price", "fees", b"fees", "funding", b"funding", "limits", b"limits", "margin", b"margin", "open_buy", b"open_buy", "open_sell", b"open_sell", "position_side", b"position_side", "price", b"price", "profit", b"profit", "quantity", b"quantity", "restored", b"restored", "stop_price", b"stop_price", "strategy", b"strategy", "symbol", b"symbol"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_cost", b"_cost", "_covered_quantity", b"_covered_quantity", "_entry_price", b"_entry_price", "_funding", b"_funding", "_own_quantity", b"_own_quantity", "_price", b"_price", "_profit", b"_profit", "_stop_price", b"_stop_price", "_strategy", b"_strategy", "cost", b"cost", "covered_quantity", b"covered_quantity", "entry_price", b"entry_price", "funding", b"funding", "margin", b"margin", "own_quantity", b"own_quantity", "price", b"price", "profit", b"profit", "stop_price", b"stop_price", "strategy", b"strategy"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_cost", b"_cost", "_covered_quantity", b"_covered_quantity", "_entry_price", b"_entry_price", "_funding", b"_funding", "_own_quantity", b"_own_quantity", "_price", b"_price", "_profit", b"_profit", "_stop_price", b"_stop_price", "_strategy", b"_strategy", "account", b"account", "by_hand", b"by_hand", "cost", b"cost", "covered_quantity", b"covered_quantity", "entry_price", b"entry_price", "fees", b"fees", "funding", b"funding", "limits", b"limits", "margin", b"margin", "open_buy", b"open_buy", "open_sell", b"open_sell", "own_quantity", b"own_quantity", "position_side", b"position_side", "price", b"price", "profit", b"profit", "quantity", b"quantity", "restored", b"restored", "stop_price", b"stop_price", "strategy", b"strategy", "symbol", b"symbol"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_cost", b"_cost"]) -> typing.Literal["cost"] | None: ...
     @typing.overload
@@ -207,6 +211,8 @@ class Position(google.protobuf.message.Message):
     def WhichOneof(self, oneof_group: typing.Literal["_entry_price", b"_entry_price"]) -> typing.Literal["entry_price"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_funding", b"_funding"]) -> typing.Literal["funding"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_own_quantity", b"_own_quantity"]) -> typing.Literal["own_quantity"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_price", b"_price"]) -> typing.Literal["price"] | None: ...
     @typing.overload

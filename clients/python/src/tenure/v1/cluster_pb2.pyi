@@ -244,6 +244,7 @@ class NodeStatus(google.protobuf.message.Message):
     MEMORY_FIELD_NUMBER: builtins.int
     CRASHES_UNIX_MS_FIELD_NUMBER: builtins.int
     DISK_FIELD_NUMBER: builtins.int
+    STRATEGIES_WITHOUT_ROOM_FIELD_NUMBER: builtins.int
     role: global___Role.ValueType
     term: builtins.int
     leader: builtins.int
@@ -302,6 +303,10 @@ class NodeStatus(google.protobuf.message.Message):
 
     @property
     def disk(self) -> global___DiskSpace: ...
+    @property
+    def strategies_without_room(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
+        """The strategies that have used up their part of the reserve while memory or disk space is short. Since 0.7.0."""
+
     def __init__(
         self,
         *,
@@ -335,9 +340,10 @@ class NodeStatus(google.protobuf.message.Message):
         memory: global___StateMemory | None = ...,
         crashes_unix_ms: collections.abc.Iterable[builtins.int] | None = ...,
         disk: global___DiskSpace | None = ...,
+        strategies_without_room: collections.abc.Iterable[builtins.str] | None = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_commit_pause_ms", b"_commit_pause_ms", "_disk_stall_ms", b"_disk_stall_ms", "_leader", b"_leader", "_slow_commit_ms", b"_slow_commit_ms", "commit_pause_ms", b"commit_pause_ms", "disk", b"disk", "disk_stall_ms", b"disk_stall_ms", "leader", b"leader", "member", b"member", "memory", b"memory", "slow_commit_ms", b"slow_commit_ms"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_commit_pause_ms", b"_commit_pause_ms", "_disk_stall_ms", b"_disk_stall_ms", "_leader", b"_leader", "_slow_commit_ms", b"_slow_commit_ms", "applied", b"applied", "commit_pause_ms", b"commit_pause_ms", "committed", b"committed", "crashes_unix_ms", b"crashes_unix_ms", "cut_off", b"cut_off", "data_lost", b"data_lost", "digest", b"digest", "digest_index", b"digest_index", "disk", b"disk", "disk_low", b"disk_low", "disk_stall_ms", b"disk_stall_ms", "draining", b"draining", "fault", b"fault", "lacks_voters", b"lacks_voters", "last_log", b"last_log", "leader", b"leader", "level", b"level", "log_bytes", b"log_bytes", "member", b"member", "memory", b"memory", "newest_level", b"newest_level", "out_of_service", b"out_of_service", "pid", b"pid", "purged_index", b"purged_index", "role", b"role", "slow_commit_ms", b"slow_commit_ms", "snapshot_index", b"snapshot_index", "term", b"term", "uptime_ms", b"uptime_ms", "version", b"version"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_commit_pause_ms", b"_commit_pause_ms", "_disk_stall_ms", b"_disk_stall_ms", "_leader", b"_leader", "_slow_commit_ms", b"_slow_commit_ms", "applied", b"applied", "commit_pause_ms", b"commit_pause_ms", "committed", b"committed", "crashes_unix_ms", b"crashes_unix_ms", "cut_off", b"cut_off", "data_lost", b"data_lost", "digest", b"digest", "digest_index", b"digest_index", "disk", b"disk", "disk_low", b"disk_low", "disk_stall_ms", b"disk_stall_ms", "draining", b"draining", "fault", b"fault", "lacks_voters", b"lacks_voters", "last_log", b"last_log", "leader", b"leader", "level", b"level", "log_bytes", b"log_bytes", "member", b"member", "memory", b"memory", "newest_level", b"newest_level", "out_of_service", b"out_of_service", "pid", b"pid", "purged_index", b"purged_index", "role", b"role", "slow_commit_ms", b"slow_commit_ms", "snapshot_index", b"snapshot_index", "strategies_without_room", b"strategies_without_room", "term", b"term", "uptime_ms", b"uptime_ms", "version", b"version"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_commit_pause_ms", b"_commit_pause_ms"]) -> typing.Literal["commit_pause_ms"] | None: ...
     @typing.overload

@@ -250,7 +250,9 @@ class Account(google.protobuf.message.Message):
     window_ms: builtins.int
     """How long after its authorisation an order may reach the exchange: 1 to 60000. Unset: 2000."""
     trust_bot_reports: builtins.bool
-    """Bots' reports count as if the exchange had made them. Only for direct accounts."""
+    """Bots' reports count as if the exchange had made them. Only for direct accounts. Unset: true, unless the leader watches the
+    account.
+    """
     reconciliation: builtins.bool
     """After a change of leader the account takes no orders until it is reconciled with the exchange. Unset: true for gateway
     accounts, false for direct ones. Gateway accounts cannot set it to false.
@@ -281,7 +283,7 @@ class Account(google.protobuf.message.Message):
         mode: global___AccountMode.ValueType = ...,
         lease: builtins.str | None = ...,
         window_ms: builtins.int | None = ...,
-        trust_bot_reports: builtins.bool = ...,
+        trust_bot_reports: builtins.bool | None = ...,
         reconciliation: builtins.bool | None = ...,
         limits: global___Limits | None = ...,
         symbol_limits: collections.abc.Iterable[global___SymbolLimits] | None = ...,
@@ -290,12 +292,14 @@ class Account(google.protobuf.message.Message):
         close_on_unknown: builtins.bool = ...,
         futures: global___FuturesSettings | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_lease", b"_lease", "_reconciliation", b"_reconciliation", "_window_ms", b"_window_ms", "futures", b"futures", "lease", b"lease", "limits", b"limits", "reconciliation", b"reconciliation", "window_ms", b"window_ms"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_lease", b"_lease", "_reconciliation", b"_reconciliation", "_window_ms", b"_window_ms", "close_on_unknown", b"close_on_unknown", "futures", b"futures", "id", b"id", "lease", b"lease", "limits", b"limits", "mode", b"mode", "on_difference", b"on_difference", "reconciliation", b"reconciliation", "symbol_limits", b"symbol_limits", "trust_bot_reports", b"trust_bot_reports", "venue", b"venue", "watch", b"watch", "window_ms", b"window_ms"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_lease", b"_lease", "_reconciliation", b"_reconciliation", "_trust_bot_reports", b"_trust_bot_reports", "_window_ms", b"_window_ms", "futures", b"futures", "lease", b"lease", "limits", b"limits", "reconciliation", b"reconciliation", "trust_bot_reports", b"trust_bot_reports", "window_ms", b"window_ms"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_lease", b"_lease", "_reconciliation", b"_reconciliation", "_trust_bot_reports", b"_trust_bot_reports", "_window_ms", b"_window_ms", "close_on_unknown", b"close_on_unknown", "futures", b"futures", "id", b"id", "lease", b"lease", "limits", b"limits", "mode", b"mode", "on_difference", b"on_difference", "reconciliation", b"reconciliation", "symbol_limits", b"symbol_limits", "trust_bot_reports", b"trust_bot_reports", "venue", b"venue", "watch", b"watch", "window_ms", b"window_ms"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_lease", b"_lease"]) -> typing.Literal["lease"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_reconciliation", b"_reconciliation"]) -> typing.Literal["reconciliation"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_trust_bot_reports", b"_trust_bot_reports"]) -> typing.Literal["trust_bot_reports"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_window_ms", b"_window_ms"]) -> typing.Literal["window_ms"] | None: ...
 
@@ -397,13 +401,15 @@ class Strategy(google.protobuf.message.Message):
     Since 0.3.0.
     """
     keep_stops: builtins.bool
-    """Those cancels leave the protective stops of the strategy's positions. Since 0.4.0."""
+    """Ignored: those cancels always leave the protective stops of the strategy's positions."""
     standbys_min: builtins.int
     """The number of processes that must wait for the lease, at most 16. Fewer are a problem. Since 0.4.0."""
     protect_positions: builtins.bool
-    """Keeps the cluster's controls from taking the stop or the exit of a position. Needs feature level 7. Since 0.5.0."""
+    """Ignored: the cluster's controls never take the stop or the exit of a position."""
     stop_required: builtins.bool
-    """A position without a stop for 30 s is a problem. Needs feature level 7. Since 0.5.0."""
+    """Whether a position without a stop for 30 s is a problem. Unset: it is, if it has no resting exit either, and it or the previous
+    position in its symbol has had a stop.
+    """
     @property
     def accounts(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
         """The accounts that it may trade on. At least one."""
@@ -433,11 +439,14 @@ class Strategy(google.protobuf.message.Message):
         keep_stops: builtins.bool = ...,
         standbys_min: builtins.int = ...,
         protect_positions: builtins.bool = ...,
-        stop_required: builtins.bool = ...,
+        stop_required: builtins.bool | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_cancel_after_lease_loss_ms", b"_cancel_after_lease_loss_ms", "cancel_after_lease_loss_ms", b"cancel_after_lease_loss_ms", "limits", b"limits"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_cancel_after_lease_loss_ms", b"_cancel_after_lease_loss_ms", "accounts", b"accounts", "cancel_after_lease_loss_ms", b"cancel_after_lease_loss_ms", "id", b"id", "keep_stops", b"keep_stops", "lease", b"lease", "limits", b"limits", "protect_positions", b"protect_positions", "standbys_min", b"standbys_min", "stop_required", b"stop_required", "symbol_limits", b"symbol_limits", "symbols", b"symbols"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_cancel_after_lease_loss_ms", b"_cancel_after_lease_loss_ms", "_stop_required", b"_stop_required", "cancel_after_lease_loss_ms", b"cancel_after_lease_loss_ms", "limits", b"limits", "stop_required", b"stop_required"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_cancel_after_lease_loss_ms", b"_cancel_after_lease_loss_ms", "_stop_required", b"_stop_required", "accounts", b"accounts", "cancel_after_lease_loss_ms", b"cancel_after_lease_loss_ms", "id", b"id", "keep_stops", b"keep_stops", "lease", b"lease", "limits", b"limits", "protect_positions", b"protect_positions", "standbys_min", b"standbys_min", "stop_required", b"stop_required", "symbol_limits", b"symbol_limits", "symbols", b"symbols"]) -> None: ...
+    @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_cancel_after_lease_loss_ms", b"_cancel_after_lease_loss_ms"]) -> typing.Literal["cancel_after_lease_loss_ms"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_stop_required", b"_stop_required"]) -> typing.Literal["stop_required"] | None: ...
 
 global___Strategy = Strategy
 
@@ -501,11 +510,13 @@ class Limits(google.protobuf.message.Message):
     daily_loss_max: builtins.str
     """The loss in a trading day beyond which only orders that reduce a position pass, until the next day. Since 0.3.0."""
     limit_exits: builtins.bool
-    """False lets an order that only reduces a position pass `quantity_max`, `notional_max`, `daily_notional_max` and
-    `open_orders_max`. Unset counts as true. Since 0.4.0.
+    """Whether `quantity_max`, `notional_max`, `daily_notional_max` and `open_orders_max` also refuse an order that only reduces a
+    position. Unset: false.
     """
     long_only: builtins.bool
-    """Refuses a sale that would make its strategy short. Since 0.4.0."""
+    """Whether a sale is refused if it exceeds what its strategy certainly has. The narrowest table that sets it decides. If none
+    does, it holds on Spot.
+    """
     @property
     def message_rate(self) -> global___MessageRate: ...
     def __init__(
@@ -521,10 +532,10 @@ class Limits(google.protobuf.message.Message):
         duplicate_window_ms: builtins.int | None = ...,
         daily_loss_max: builtins.str | None = ...,
         limit_exits: builtins.bool | None = ...,
-        long_only: builtins.bool = ...,
+        long_only: builtins.bool | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_daily_loss_max", b"_daily_loss_max", "_daily_notional_max", b"_daily_notional_max", "_duplicate_window_ms", b"_duplicate_window_ms", "_limit_exits", b"_limit_exits", "_message_rate", b"_message_rate", "_notional_max", b"_notional_max", "_open_orders_max", b"_open_orders_max", "_position_max", b"_position_max", "_price_collar_bps", b"_price_collar_bps", "_quantity_max", b"_quantity_max", "daily_loss_max", b"daily_loss_max", "daily_notional_max", b"daily_notional_max", "duplicate_window_ms", b"duplicate_window_ms", "limit_exits", b"limit_exits", "message_rate", b"message_rate", "notional_max", b"notional_max", "open_orders_max", b"open_orders_max", "position_max", b"position_max", "price_collar_bps", b"price_collar_bps", "quantity_max", b"quantity_max"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_daily_loss_max", b"_daily_loss_max", "_daily_notional_max", b"_daily_notional_max", "_duplicate_window_ms", b"_duplicate_window_ms", "_limit_exits", b"_limit_exits", "_message_rate", b"_message_rate", "_notional_max", b"_notional_max", "_open_orders_max", b"_open_orders_max", "_position_max", b"_position_max", "_price_collar_bps", b"_price_collar_bps", "_quantity_max", b"_quantity_max", "daily_loss_max", b"daily_loss_max", "daily_notional_max", b"daily_notional_max", "duplicate_window_ms", b"duplicate_window_ms", "limit_exits", b"limit_exits", "long_only", b"long_only", "message_rate", b"message_rate", "notional_max", b"notional_max", "open_orders_max", b"open_orders_max", "position_max", b"position_max", "price_collar_bps", b"price_collar_bps", "quantity_max", b"quantity_max"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_daily_loss_max", b"_daily_loss_max", "_daily_notional_max", b"_daily_notional_max", "_duplicate_window_ms", b"_duplicate_window_ms", "_limit_exits", b"_limit_exits", "_long_only", b"_long_only", "_message_rate", b"_message_rate", "_notional_max", b"_notional_max", "_open_orders_max", b"_open_orders_max", "_position_max", b"_position_max", "_price_collar_bps", b"_price_collar_bps", "_quantity_max", b"_quantity_max", "daily_loss_max", b"daily_loss_max", "daily_notional_max", b"daily_notional_max", "duplicate_window_ms", b"duplicate_window_ms", "limit_exits", b"limit_exits", "long_only", b"long_only", "message_rate", b"message_rate", "notional_max", b"notional_max", "open_orders_max", b"open_orders_max", "position_max", b"position_max", "price_collar_bps", b"price_collar_bps", "quantity_max", b"quantity_max"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_daily_loss_max", b"_daily_loss_max", "_daily_notional_max", b"_daily_notional_max", "_duplicate_window_ms", b"_duplicate_window_ms", "_limit_exits", b"_limit_exits", "_long_only", b"_long_only", "_message_rate", b"_message_rate", "_notional_max", b"_notional_max", "_open_orders_max", b"_open_orders_max", "_position_max", b"_position_max", "_price_collar_bps", b"_price_collar_bps", "_quantity_max", b"_quantity_max", "daily_loss_max", b"daily_loss_max", "daily_notional_max", b"daily_notional_max", "duplicate_window_ms", b"duplicate_window_ms", "limit_exits", b"limit_exits", "long_only", b"long_only", "message_rate", b"message_rate", "notional_max", b"notional_max", "open_orders_max", b"open_orders_max", "position_max", b"position_max", "price_collar_bps", b"price_collar_bps", "quantity_max", b"quantity_max"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_daily_loss_max", b"_daily_loss_max"]) -> typing.Literal["daily_loss_max"] | None: ...
     @typing.overload
@@ -533,6 +544,8 @@ class Limits(google.protobuf.message.Message):
     def WhichOneof(self, oneof_group: typing.Literal["_duplicate_window_ms", b"_duplicate_window_ms"]) -> typing.Literal["duplicate_window_ms"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_limit_exits", b"_limit_exits"]) -> typing.Literal["limit_exits"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_long_only", b"_long_only"]) -> typing.Literal["long_only"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_message_rate", b"_message_rate"]) -> typing.Literal["message_rate"] | None: ...
     @typing.overload
@@ -835,18 +848,25 @@ class SetKillSwitchRequest(google.protobuf.message.Message):
     CANCEL_FIELD_NUMBER: builtins.int
     CANCEL_EXCEPT_STOPS_FIELD_NUMBER: builtins.int
     FLATTEN_FIELD_NUMBER: builtins.int
+    ALL_STOPS_FIELD_NUMBER: builtins.int
     engaged: builtins.bool
     """True refuses new orders, false allows them again."""
     request_id: builtins.bytes
     """As in ApplyRequest."""
     cancel: builtins.bool
-    """Only with `engaged`: the cluster also cancels the open orders of the scope. Switches shows the progress. Since 0.3.0."""
+    """Only with `engaged`: the cluster also cancels the open orders of the scope, except for protective stops. Switches shows the
+    progress. Since 0.3.0. A node before 0.7.0 cancels the stops on Spot too.
+    """
     cancel_except_stops: builtins.bool
-    """In place of `cancel`: the same, but protective stops stay. An older node then only engages the switch. Since 0.4.0."""
+    """The same as `cancel`, and keeps the stops at every node. Since 0.4.0: an older node only engages the switch."""
     flatten: builtins.bool
     """With `engaged`; implies `cancel`: after the cancels the cluster closes the positions of the scope with market orders. Refused,
     and nothing is engaged, with `cancel_except_stops`, for a trader, and below feature level 6. Since 0.4.0: an older node
     ignores it, and its reply has no `mass_cancel.flatten`.
+    """
+    all_stops: builtins.bool
+    """Only with `cancel`, and not with `flatten`: the protective stops are canceled too, on Spot and on futures. Below feature
+    level 9 those on futures stay. Since 0.7.0.
     """
     @property
     def subject(self) -> tenure.v1.common_pb2.Subject:
@@ -866,9 +886,10 @@ class SetKillSwitchRequest(google.protobuf.message.Message):
         cancel: builtins.bool = ...,
         cancel_except_stops: builtins.bool = ...,
         flatten: builtins.bool = ...,
+        all_stops: builtins.bool = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["reason", b"reason", "subject", b"subject"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["cancel", b"cancel", "cancel_except_stops", b"cancel_except_stops", "engaged", b"engaged", "flatten", b"flatten", "reason", b"reason", "request_id", b"request_id", "subject", b"subject"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["all_stops", b"all_stops", "cancel", b"cancel", "cancel_except_stops", b"cancel_except_stops", "engaged", b"engaged", "flatten", b"flatten", "reason", b"reason", "request_id", b"request_id", "subject", b"subject"]) -> None: ...
 
 global___SetKillSwitchRequest = SetKillSwitchRequest
 

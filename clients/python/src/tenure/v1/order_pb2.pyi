@@ -822,7 +822,8 @@ class Order(google.protobuf.message.Message):
     venue_list_id: builtins.str
     former_order_id: builtins.str
     """Of an adopted order: the id under which its bot knew it. That is its `order_id` before the restore if it is restored, or else
-    its `venue_stop_id`, or else its `venue_order_id`.
+    its `venue_stop_id`, or else its `venue_order_id`. Also of a stop by which the cluster has replaced one that was greater than its
+    position: the id under which the bot knew that one.
     """
     @property
     def flags(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
@@ -844,6 +845,7 @@ class Order(google.protobuf.message.Message):
         - `closing`: a kill switch has sent the order to close a position, or to replace a stop that it has canceled. Since 0.4.0.
           Since 0.6.0 a stand-in stop has it too.
         - `made_reducing`: the cluster has added `reduce_only`, because the order could pass only as an exit. Since 0.5.0.
+        - `cut`: the sale has exceeded its position by fees in the coin, so `quantity` is less than was asked for.
         - `activated`: a trailing TAKE_PROFIT on futures whose `stop_price` the mark price has reached. It gives cover. Since 0.5.0.
         """
 

@@ -44,6 +44,7 @@ impl Desk {
         cluster.found(3).await;
 
         let mut desk = draft(0);
+        desk.accounts[0].limits.open_orders_max = None;
         let instrument = desk.venues[0].symbols.values_mut().next().expect("the desk has a symbol");
         instrument.order_types.insert(OrderType::StopLossLimit);
         desk.strategies.push(Strategy {
@@ -185,13 +186,14 @@ async fn runaway_bot_leaves_reserve_to_others() {
         let named = || Vec::from_iter(desk.cluster.replica(1).status().without_room);
         assert_eq!(named(), []);
 
-        // Both reserves have 1 MiB for exits, and half of that holds 150 orders.
+        // Both reserves have 1 MiB for exits, and half of that holds 150 orders. That of the disk grows by
+        // the ballast that the log has given up.
         let mut placed = 0;
         while desk.passes(OrderAction::Submit(sale(100 + placed))).await {
             placed += 1;
-            assert!(placed <= 150, "{shortage:?}");
+            assert!(placed < 900, "{shortage:?}");
         }
-        assert!(placed >= 148, "{shortage:?}: {placed}");
+        assert!(placed >= 148 && (placed <= 150 || shortage == Shortage::Disk), "{shortage:?}: {placed}");
         assert_eq!(named(), [name("maker")]);
 
         // It keeps its stop, and can still place another.

@@ -36,8 +36,7 @@ pub(super) const RUNBOOKS: &[Runbook] = &[
                   place another one.",
         steps: &[
             "Start the bot, or close the position with the problem's `next`.",
-            "To keep the stops next time, set `keep_stops = true` for the strategy, and halt with `tenure \
-             stop --freeze`.",
+            "To keep the stops next time, cancel without `--all-stops`.",
         ],
         manual: "stopping.md#when-a-bot-is-gone",
     },
@@ -156,11 +155,13 @@ pub(super) const RUNBOOKS: &[Runbook] = &[
         code: "coins_missing",
         severity: "warning",
         meaning: "The strategies' positions in an asset add up to more than the account has. The exchange \
-                  will reject their sales and stops.",
+                  will reject their sales and stops. Or a strategy with `long_only` is short, so that its next \
+                  purchases only fill the gap.",
         steps: &[
             "Look for a withdrawal in `tenure balance transfers`, and bring the coins back.",
             "If they are gone for good, lower a position with `tenure position adjust` and a negative \
              `--by`.",
+            "Set a short position to zero with the `tenure position adjust` that the problem names.",
         ],
         manual: "reconciliation.md#trades-by-hand",
     },

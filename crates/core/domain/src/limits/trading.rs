@@ -269,3 +269,7 @@ pub const STAND_IN_WAIT_MS: u64 = 1_000;
 /// Maximum number of stand-in stops of one position. Binance allows five stops in a Spot symbol, and the bot
 /// needs two while it moves its own. A part that needs a further one is the problem `stop_lost`.
 pub const STAND_INS_MAX: usize = 3;
+
+/// Number of recently changed orders that are searched for the purchases after a sale by hand. Any other
+/// purchase counts as one from before it.
+pub const ORDERS_AFTER_SALE_BY_HAND_MAX: usize = 1000;

@@ -48,8 +48,7 @@ pub struct Tombstone {
 }
 
 /// A strategy's *watermark* is the newest timestamp among its evicted keys, or the time of a restore or a
-/// recovery. An unknown key at or below it may
-/// have been used, and is refused.
+/// recovery. An unknown key at or below it may have been used, and is refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Watermark {
     /// Greatest timestamp of an evicted key, in milliseconds since 1970.

@@ -234,7 +234,7 @@ words! {
         Applies => "applies",
         Passes => "passes",
         ByLimitExits => "passes without `limit_exits = true`",
-        ByKeepStops => "stays with `keep_stops`",
+        ByKeepStops => "stays without `--all-stops`",
         ByMissingStop => "passes for an uncovered part",
         ByOnlyExit => "passes one at a time",
         ByAllowance => "has an allowance",

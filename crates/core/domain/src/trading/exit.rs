@@ -48,20 +48,23 @@ impl RiskView<'_> {
             && configuration.is_long_only(key)
     }
 
-    /// Returns the greatest quantity of a new sale of own coins. Below zero, the other open sales exceed them.
+    /// Returns the greatest quantity of a new sale of own coins. Below zero, the other open sales exceed
+    /// them.
     pub(crate) fn room_for_sale(&self, key: &PositionKey, overlap: Overlap) -> Total {
         let committed = self.exposures.own(key).sell.plus(self.restored_sales_of(key));
         let unsold = self.own_coins(key).minus(committed);
         match overlap {
-            Overlap::None | Overlap::Leg { .. } | Overlap::Both => unsold,
+            Overlap::None | Overlap::Leg { .. } | Overlap::Both => {
+                unsold.plus(self.trading.offered_doubt(key))
+            }
             Overlap::Greater { quantity, .. } => unsold.plus(quantity),
             // An order can always become smaller.
             Overlap::Amendment { quantity, .. } => unsold.max(Total::ZERO).plus(quantity),
         }
     }
 
-    /// Returns the greatest quantity that a strategy can sell without going short, where it may sell more than
-    /// its own coins. Unassigned trades do not lower it: they make no strategy short.
+    /// Returns the greatest quantity that a strategy can sell without going short, where it may sell more
+    /// than its own coins. Unassigned trades do not lower it: they make no strategy short.
     pub fn sellable(&self, key: &PositionKey) -> Total {
         let position = self.confirmed_position(key, Side::Sell);
         let committed = self.exposures.own(key).sell.plus(self.restored_sales_of(key));
@@ -88,13 +91,14 @@ impl RiskView<'_> {
         offered.minus(sellable_by_others).max(Total::ZERO)
     }
 
-    /// Returns the own coins of a spot position that are left to sell. Below zero, the open sales exceed them.
+    /// Returns the own coins of a spot position that are left to sell. Below zero, the open sales exceed
+    /// them.
     pub(crate) fn certainly_held(&self, key: &PositionKey) -> Total {
         self.own_coins(key).minus(self.open_against(key, Side::Sell))
     }
 
-    /// Returns the *own coins* of a spot position: those that it certainly has, without any allowance for fees.
-    /// A sale beyond them could take from the holdings.
+    /// Returns the *own coins* of a spot position: those that it certainly has, without any allowance for
+    /// fees. A sale beyond them could take from the holdings.
     pub fn own_coins(&self, key: &PositionKey) -> Total {
         let in_symbol = self.undoubted(key);
         let venue = self.trading.configuration.venue_of(&key.account);
@@ -126,8 +130,8 @@ impl RiskView<'_> {
         self.confirmed_position(key, Side::Sell).minus(self.all_unassigned_against(key, Side::Sell))
     }
 
-    /// Returns the coins of a spot position that its bot can take for its own, although it does not have them:
-    /// the fees of its open trade, and what it has spent in other symbols.
+    /// Returns the coins of a spot position that its bot can take for its own, although it does not have
+    /// them: the fees of its open trade, and what it has spent in other symbols.
     pub(crate) fn overlooked_coins(&self, key: &PositionKey) -> Total {
         let closed = self.trading.protection.closed_fees.get(key).copied().unwrap_or_default();
         let fees = self.fees_in_coin(key).minus(closed).max(Total::ZERO);
@@ -167,7 +171,8 @@ impl RiskView<'_> {
         // A resting stop locks its coins, so a sale by hand has taken other coins. It counts against this
         // position only once an operator assigns it.
         let strategy = key.holder.strategy().and_then(|id| self.trading.configuration.strategy(id));
-        let is_protected = strategy.is_some_and(|strategy| strategy.protect_positions);
+        let is_protected = strategy.is_some_and(|strategy| strategy.protect_positions)
+            || self.trading.keeps_doubts(key, self.level);
 
         if (is_small || is_protected) && self.level >= level::RISK_RULES {
             self.with_fee_allowance(key, side, position)

@@ -12,9 +12,10 @@ use crate::digest::Hasher;
 use crate::limits::NAME_BYTES_MAX;
 use crate::orders::intent::{PositionSide, Side};
 use crate::orders::report::Text;
-use crate::trading::scope::PositionKey;
+use crate::trading::scope::{PositionKey, Subject};
+use crate::trading::switch::Switches;
 use crate::trading::total::Total;
-use crate::{AccountId, Serial, Symbol};
+use crate::{AccountId, Serial, StrategyId, Symbol};
 
 /// Progress of a *flatten*: a kill switch that cancels the orders in its scope, and then closes the positions
 /// there with market orders. An operator asks for it with `--flatten`.
@@ -133,6 +134,43 @@ impl Residual {
         // A sum as text, and the framing.
         const FIXED_BYTES: usize = 82;
         NAME_BYTES_MAX + FIXED_BYTES + self.cause.as_str().len()
+    }
+}
+
+impl Switches {
+    /// Takes a quantity that a strategy, or nobody's order, has traded in a position off the residuals in its
+    /// symbol.
+    pub(crate) fn reduce_residuals(
+        &mut self,
+        key: &PositionKey,
+        strategy: Option<&StrategyId>,
+        side: Side,
+        traded: Total,
+    ) {
+        for (subject, mass_cancel) in &mut self.mass_cancels {
+            // The flatten of one strategy ignores the fills of the others.
+            let is_of_other_strategy =
+                matches!((subject, strategy), (Subject::Strategy(own), Some(other)) if own != other);
+            let Some(flatten) = mass_cancel.flatten.as_mut().filter(|_| !is_of_other_strategy) else {
+                continue;
+            };
+            let Some(residuals) = flatten.residuals.get_mut(&key.account) else { continue };
+
+            // A sale lowers a long residual and a purchase raises a short one, each at most to zero.
+            let mut left = traded;
+            for residual in residuals.iter_mut().filter(|residual| residual.is_of(key)) {
+                let closed = left.min(residual.closable_by(side));
+                residual.quantity = if side == Side::Sell {
+                    residual.quantity.minus(closed)
+                } else {
+                    residual.quantity.plus(closed)
+                };
+                left = left.minus(closed);
+            }
+
+            residuals.retain(|residual| !residual.quantity.is_zero());
+            flatten.residuals.retain(|_, residuals| !residuals.is_empty());
+        }
     }
 }
 

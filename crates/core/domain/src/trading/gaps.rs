@@ -3,34 +3,12 @@
 //! Limits rest on the books, so entries are refused where a gap concerns them. A gap must never hold back an
 //! exit.
 
-use std::collections::BTreeSet;
-
-use crate::digest::Hasher;
 use crate::trading::block::{BlockCause, TradingBlock};
+use crate::trading::reconciled::Gaps;
 use crate::trading::records::Trading;
 use crate::trading::scope::{LimitKey, PositionKey};
 use crate::trading::switch::SwitchResult;
-use crate::{AccountId, Symbol, VenueId};
-
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Gaps {
-    /// Symbols whose price the leader needs for a position or a fee, and does not get.
-    pub unpriced: BTreeSet<Symbol>,
-    /// Symbols with an asset that the desk and the exchange name differently.
-    pub misnamed: BTreeSet<Symbol>,
-}
-
-impl Gaps {
-    pub(crate) fn feed(&self, hasher: &mut Hasher) {
-        let Self { unpriced, misnamed } = self;
-        for symbols in [unpriced, misnamed] {
-            hasher.u64(symbols.len() as u64);
-            for symbol in symbols {
-                hasher.bytes(symbol.as_str().as_bytes());
-            }
-        }
-    }
-}
+use crate::{AccountId, VenueId};
 
 impl Trading {
     /// Replaces the gaps of a venue.

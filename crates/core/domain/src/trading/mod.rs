@@ -52,7 +52,7 @@ pub mod failures;
 mod fees;
 pub mod flatten;
 pub mod futures;
-pub mod gaps;
+mod gaps;
 mod holdings;
 pub mod incident;
 pub mod journal;

@@ -37,6 +37,12 @@ impl Trading {
         // A greater deficit is a short position, unless the strategy has sold exactly what it has bought.
         if deficit <= excess_max || self.counters.position(key).is_zero() {
             update_or_remove(&mut self.protection.old_fees, key.clone(), |fees| fees.plus(explained_by_fees));
+
+            // The fees of closed trades are a part of the recent ones.
+            let recent = self.recent_fees(key);
+            update_or_remove(&mut self.protection.closed_fees, key.clone(), |fees| {
+                fees.min(recent.max(Total::ZERO))
+            });
         }
     }
 

@@ -29,8 +29,7 @@ pub struct Protection {
     pub closed_fees: BTreeMap<PositionKey, Total>,
     /// Unassigned sales under the key of the Spot position `by hand`.
     pub sales_by_hand: BTreeMap<PositionKey, SalesByHand>,
-    /// Part of a position that those sales may have closed. Never zero.
-    pub doubts: BTreeMap<PositionKey, Total>,
+    pub doubts: BTreeMap<PositionKey, Doubt>,
     /// Only a position that has had a stop, or whose predecessor has, is listed.
     pub stop_habits: BTreeMap<PositionKey, StopHabit>,
 }
@@ -39,8 +38,23 @@ pub struct Protection {
 pub struct SalesByHand {
     /// Sum of the sales, whatever was bought by hand. Above zero in the state.
     pub quantity: Total,
+    /// Coins in doubt that orders from before these sales have sold since.
+    pub sold_again: Total,
     /// Time of the last one at the exchange, in milliseconds since 1970.
     pub last_ms: i64,
+    /// Serial at which the log has learned of the last one.
+    pub serial: Serial,
+}
+
+/// A *doubt* is the part of a position that unassigned sales by hand may have closed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Doubt {
+    /// Above zero in the state, and at most `exposed`.
+    pub quantity: Total,
+    /// Coins that were held at the last of those sales, less the fills of the sales that were open then.
+    pub exposed: Total,
+    /// Quantity that those open sales still offer.
+    pub offered: Total,
 }
 
 /// Present position of a bot that uses stops.
@@ -183,13 +197,16 @@ impl Protection {
             key.feed(hasher.bytes(b"closed fees"));
             fees.feed(hasher);
         }
-        for (key, SalesByHand { quantity, last_ms }) in sales_by_hand {
+        for (key, SalesByHand { quantity, sold_again, last_ms, serial }) in sales_by_hand {
             key.feed(hasher.bytes(b"sales by hand"));
-            quantity.feed(hasher.i64(*last_ms));
+            quantity.feed(hasher.i64(*last_ms).u64(serial.0));
+            sold_again.feed(hasher);
         }
-        for (key, doubt) in doubts {
+        for (key, Doubt { quantity, exposed, offered }) in doubts {
             key.feed(hasher.bytes(b"doubt"));
-            doubt.feed(hasher);
+            for part in [quantity, exposed, offered] {
+                part.feed(hasher);
+            }
         }
         for (key, StopHabit { side, has_had_stop }) in stop_habits {
             key.feed(hasher.bytes(b"stop habit"));

@@ -6,13 +6,12 @@
 //!
 //! A *pause* is a block of an account that ends by itself.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::digest::Hasher;
 use crate::trading::account::AccountMode;
 use crate::trading::block::{BlockCause, TradingBlock, TradingBlocks};
 use crate::trading::configuration::Configuration;
-use crate::trading::gaps::Gaps;
 use crate::trading::records::Trading;
 use crate::{AccountId, Symbol, VenueId};
 
@@ -26,6 +25,27 @@ pub struct Reconciled {
     pub blocks: BTreeMap<AccountId, TradingBlocks>,
     /// Never empty ones. They outlast a term too.
     pub gaps: BTreeMap<VenueId, Gaps>,
+}
+
+/// The symbols of a venue in which the books cannot be trusted.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Gaps {
+    /// Symbols whose price the leader needs for a position or a fee, and does not get.
+    pub unpriced: BTreeSet<Symbol>,
+    /// Symbols with an asset that the desk and the exchange name differently.
+    pub misnamed: BTreeSet<Symbol>,
+}
+
+impl Gaps {
+    fn feed(&self, hasher: &mut Hasher) {
+        let Self { unpriced, misnamed } = self;
+        for symbols in [unpriced, misnamed] {
+            hasher.u64(symbols.len() as u64);
+            for symbol in symbols {
+                hasher.bytes(symbol.as_str().as_bytes());
+            }
+        }
+    }
 }
 
 impl Trading {

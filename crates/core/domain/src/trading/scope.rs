@@ -218,8 +218,8 @@ impl LimitKey {
         })
     }
 
-    /// Returns how narrow the key's table of limits is. That of a strategy and that of an account's symbol are
-    /// equally narrow, because neither contains the other.
+    /// Returns how narrow the key's table of limits is. That of a strategy and that of an account's symbol
+    /// are equally narrow, because neither contains the other.
     pub(crate) fn depth(&self) -> u8 {
         u8::from(matches!(self.owner, Owner::Strategy(_))) + u8::from(self.symbol.is_some())
     }

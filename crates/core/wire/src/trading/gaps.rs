@@ -3,7 +3,7 @@
 use domain::VenueId;
 use domain::trading::command::TradingAction;
 use domain::trading::counters::NotionalKey;
-use domain::trading::gaps::Gaps;
+use domain::trading::reconciled::Gaps;
 use domain::trading::{Day, Total};
 
 use crate::error::required_field;

@@ -10,8 +10,8 @@ use domain::orders::OrderId;
 use domain::orders::command::StandIn;
 use domain::trading::command::TradingAction;
 use domain::trading::protection::{
-    EndedStop, FailedExits, OwedStop, Protection, SalesByHand, StopEnd, StopHabit, StopTerms, SuccessorPass,
-    Watch,
+    Doubt, EndedStop, FailedExits, OwedStop, Protection, SalesByHand, StopEnd, StopHabit, StopTerms,
+    SuccessorPass, Watch,
 };
 use domain::trading::scope::SymbolSide;
 use domain::trading::{PositionKey, Total};
@@ -63,7 +63,8 @@ stored_map! {
     OrderId => SuccessorPass as row::Reservation { stop => has_exit }
     StrategyId => LogTime as row::ExitClock { strategy => clock_ns }
     PositionKey => Total as row::OldFees { key => amount }
-    PositionKey => SalesByHand as row::SalesByHand { key => { quantity, last_ms } }
+    PositionKey => SalesByHand as row::SalesByHand { key => { quantity, sold_again, last_ms, serial } }
+    PositionKey => Doubt as row::Doubt { key => { quantity, exposed, offered } }
     PositionKey => StopHabit as row::StopHabit { key => { side, has_had_stop } }
     SymbolSide => Total as row::Entered { account, symbol, side => quantity }
 }

@@ -184,7 +184,7 @@ fn restored_orders(state: &State, account: &AccountId) -> Option<v1::Discrepancy
     };
     let can_adopt = state.level() >= level::ADOPTION
         && others.iter().chain(&stops).all(|order| state.desk().is_gateway_order(order));
-    let adopt = format!("order adopt --account {account} --strategy STRATEGY --dry-run");
+    let adopt = format!("tenure order adopt --account {account} --strategy STRATEGY --dry-run");
 
     let next = if let Some(other) = others.first() {
         let cancel = cancel_except_stops(state, account, other.id);

@@ -1,9 +1,10 @@
 //! Cancels an order: for a bot under its lease, or by force for an operator.
 
+use domain::desk::status;
 use domain::orders::command::{Authority, Cancel, OrderAction, OrderAnswer, Signing};
 use domain::orders::order::{Order, Sender};
 use domain::orders::reason::{Field, Reason as OrderReason};
-use domain::{Answer, Audit};
+use domain::{Answer, Audit, State};
 use tonic::Status;
 use wire::v1;
 
@@ -87,7 +88,7 @@ impl Orders {
                 let Authority::Lease { lease, token } = by else { return Err(refused) };
 
                 let refused = self.with_database(refused, reasons, &lease, token).await;
-                let hint = kept_stop_hint(&row, sender, reasons);
+                let hint = kept_stop_hint(&self.replica.local(), &row, sender, reasons);
                 return Err(with_hints(&refused, hint.as_slice()));
             }
             _ => return Err(reused_request_id()),
@@ -103,8 +104,9 @@ impl Orders {
 }
 
 /// Explains why a control on new orders has refused the cancel of a stop or of a leg of an OCO list. It
-/// offers a forced cancel, which exists only for orders that the cluster sends.
-fn kept_stop_hint(order: &Order, sender: Sender, reasons: &[OrderReason]) -> Option<String> {
+/// names the trades to assign, or else offers a forced cancel, which exists only for orders that the cluster
+/// sends.
+fn kept_stop_hint(state: &State, order: &Order, sender: Sender, reasons: &[OrderReason]) -> Option<String> {
     let is_of_stop = order.may_be_stop_loss() || order.is_target() || order.list().is_some();
 
     // A bot cancels its stop before it places the next. These reasons would refuse that next order.
@@ -113,7 +115,18 @@ fn kept_stop_hint(order: &Order, sender: Sender, reasons: &[OrderReason]) -> Opt
         _ => reason.is_temporary() || reason.spares_exits() || reason.retry_ms().is_some(),
     };
 
-    (is_of_stop && reasons.iter().all(is_obstacle) && sender == Sender::Cluster).then(|| {
-        format!("the stop stays, because it could not be replaced now; to cancel it anyway, run `tenure order cancel {} --force --reason WHY`", order.id)
-    })
+    if !is_of_stop || !reasons.iter().all(is_obstacle) {
+        return None;
+    }
+
+    let is_too_large = reasons.iter().any(|reason| matches!(reason, OrderReason::LongOnly { .. }));
+    let unassigned = status::unassigned_trades(state.desk(), &order.position_key(), order.side()?);
+    let next = match unassigned.first().filter(|_| is_too_large) {
+        Some(advice) => advice.to_string(),
+        None if sender == Sender::Cluster => {
+            format!("to cancel it anyway, run `tenure order cancel {} --force --reason WHY`", order.id)
+        }
+        None => return None,
+    };
+    Some(format!("the stop stays, because it could not be replaced now; {next}"))
 }

@@ -22,11 +22,12 @@ use crate::limits::RISK_NOTES_PER_CODE_MAX;
 pub(crate) mod cancels;
 mod code;
 pub(crate) mod outside;
+mod shorts;
 mod stops;
 mod upgrade;
 
 pub use code::RiskCode;
-pub(crate) use upgrade::upgrade_effects;
+pub use upgrade::upgrade_effects;
 
 /// Returns the observations about positions and limits at a wall-clock time.
 pub fn notes(state: &State, wall_ms: i64) -> Vec<v1::TradingNote> {
@@ -44,6 +45,7 @@ pub fn notes(state: &State, wall_ms: i64) -> Vec<v1::TradingNote> {
         count_omitted(&mut notes, problems.len());
     }
 
+    notes.extend(shorts::notes(state));
     notes.extend(direct_breakers(state));
     notes
 }
@@ -128,11 +130,7 @@ fn note(state: &State, problem: &RiskProblem) -> v1::TradingNote {
         RiskProblem::StopLost { position, cause } => stops::lost(state, position, *cause),
         RiskProblem::StopTooLarge { position, order } => stops::too_large(state, position, *order),
         RiskProblem::Unassigned { position, quantity } => (
-            format!(
-                "trades by hand of {quantity} in {} on account {} lower what its strategies can sell or protect; assign them to the holdings, or add --strategy S if they have closed a bot's position, which would otherwise be sold twice",
-                name(&position.symbol, position.position_side),
-                position.account
-            ),
+            describe_unassigned(state, position, *quantity),
             format!(
                 "tenure position adjust {} --from by-hand --by {quantity} --reason WHY",
                 options(position)
@@ -202,6 +200,24 @@ fn note(state: &State, problem: &RiskProblem) -> v1::TradingNote {
         account: None,
         subject: subject(problem),
     }
+}
+
+/// Describes trades by hand that count against a position, or that a stop may have repeated.
+fn describe_unassigned(state: &State, position: &PositionKey, quantity: Total) -> String {
+    let trades = format!(
+        "trades by hand of {quantity} in {} on account {}",
+        name(&position.symbol, position.position_side),
+        position.account
+    );
+    let sold_twice = state.trading().sold_twice(position);
+    if state.desk().is_dust(position, sold_twice) {
+        return format!(
+            "{trades} lower what its strategies can sell or protect; assign them to the holdings, or add --strategy S if they have closed a bot's position, which would otherwise be sold twice"
+        );
+    }
+    format!(
+        "{trades} are not assigned, and a bot's earlier order has sold its position since; if they were meant to close that, {sold_twice} have come from your holdings, which you may want to buy back; then assign them to the holdings"
+    )
 }
 
 /// Returns the next step near a liquidation. That cannot wait, so a foreign order does not hide the command.

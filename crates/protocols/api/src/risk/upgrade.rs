@@ -10,7 +10,7 @@ use super::{first_of, note};
 mod safe_defaults;
 
 /// Returns the effects of all levels above the cluster's; nothing for an empty desk.
-pub(crate) fn upgrade_effects(state: &State, wall_ms: i64) -> Vec<String> {
+pub fn upgrade_effects(state: &State, wall_ms: i64) -> Vec<String> {
     let mut effects = Vec::new();
     if state.trading().configuration.accounts().next().is_none() {
         return effects;

@@ -413,7 +413,7 @@ async fn spare_stops_go_one_by_one() {
 }
 
 #[tokio::test]
-async fn advised_adjustment_ends_stop_too_large() {
+async fn stop_too_large_waits_for_its_replacement() {
     let case =
         Case { is_futures: false, protect_positions: true, adjusted_by: Some("-0.4"), next_name: Some("mm") };
     let fixture = Fixture::new().await;
@@ -424,7 +424,7 @@ async fn advised_adjustment_ends_stop_too_large() {
     };
 
     let next = too_large().unwrap().next;
-    assert!(next.ends_with("--symbol BTCUSDT --strategy mm --by 0.4 --reason WHY"), "{next}");
+    assert!(next.starts_with("wait: the cluster replaces the stop"), "{next}");
 
     adjust(&fixture, "0.4").await;
     assert_eq!(too_large(), None);

@@ -15,6 +15,15 @@ impl Fixture {
         Config::new(self.replica.clone(), Arc::new(|| WALL_MS))
     }
 
+    /// Returns a fixture whose desk has the values that a node writes for missing keys.
+    async fn with_safe_desk() -> Self {
+        let fixture = Self::new().await;
+        let mut desk = fixture.shown().await;
+        desk.accounts.iter_mut().for_each(|account| account.trust_bot_reports = None);
+        fixture.apply(desk, false).await.unwrap();
+        fixture
+    }
+
     async fn shown(&self) -> v1::Configuration {
         let shown = self.config().show(Request::new(v1::ShowRequest {})).await.unwrap();
         shown.into_inner().configuration.unwrap()
@@ -60,7 +69,7 @@ fn all() -> Option<v1::Subject> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn shown_configuration_applies_without_changes() {
-    let fixture = Fixture::new().await;
+    let fixture = Fixture::with_safe_desk().await;
     let shown = fixture.shown().await;
     assert_eq!(fixture.apply(shown.clone(), false).await.unwrap().changes, Vec::<String>::new());
     assert_eq!(fixture.shown().await, shown);
@@ -68,18 +77,19 @@ async fn shown_configuration_applies_without_changes() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn dry_run_lists_changes() {
-    let fixture = Fixture::new().await;
+    let fixture = Fixture::with_safe_desk().await;
     let before = fixture.shown().await;
     let mut after = before.clone();
-    let limits = v1::Limits { quantity_max: Some("0.5".into()), ..Default::default() };
-    after.accounts[0].limits = Some(limits);
+    let limits = after.accounts[0].limits.as_mut().unwrap();
+    (limits.quantity_max, limits.limit_exits) = (Some("0.5".into()), Some(true));
     let rate = Some(v1::MessageRate { count: 10, per_ms: 1000 });
     let of_symbol = v1::Limits { message_rate: rate, ..Default::default() };
     let of_symbol = v1::SymbolLimits { symbol: "BTCUSDT".into(), limits: Some(of_symbol) };
     after.strategies[0].symbol_limits = vec![of_symbol];
     after.accounts[1].window_ms = Some(3000);
     let expected = [
-        "+ accounts.bots.limits: quantity_max 0.5",
+        "~ accounts.bots.limits.limit_exits: none -> true",
+        "~ accounts.bots.limits.quantity_max: none -> 0.5",
         "~ accounts.desk.window_ms: 2000 -> 3000",
         "+ strategies.mm.symbol_limits.BTCUSDT: message_rate 10 per 1000 ms",
     ];
@@ -163,7 +173,7 @@ async fn apply_without_configuration_is_refused() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn gateway_account_ignores_unsafe_settings() {
-    let fixture = Fixture::new().await;
+    let fixture = Fixture::with_safe_desk().await;
     let before = fixture.shown().await;
     let mut careless = before.clone();
     for account in careless.accounts.iter_mut().filter(|account| account.mode() == v1::AccountMode::Gateway) {
@@ -176,6 +186,29 @@ async fn gateway_account_ignores_unsafe_settings() {
     assert!(warnings[0].starts_with("accounts.desk.trust_bot_reports: "), "{warnings:?}");
     assert!(warnings[1].starts_with("accounts.desk.reconciliation: "), "{warnings:?}");
     assert_eq!(fixture.shown().await, before);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn missing_settings_get_safe_values() {
+    let fixture = Fixture::new().await;
+    let mut desk = fixture.shown().await;
+    let sized = v1::Limits { quantity_max: Some("5".into()), ..Default::default() };
+    for account in &mut desk.accounts {
+        (account.limits, account.trust_bot_reports) = (Some(sized.clone()), None);
+    }
+    let strategy = &mut desk.strategies[0];
+    (strategy.protect_positions, strategy.keep_stops) = (false, false);
+    strategy.limits = Some(v1::Limits { limit_exits: Some(true), long_only: Some(false), ..sized });
+    assert_eq!(fixture.apply(desk.clone(), false).await.unwrap().warnings, [""; 0]);
+
+    let shown = fixture.shown().await;
+    for account in &shown.accounts {
+        let limits = account.limits.as_ref().unwrap();
+        assert_eq!((limits.long_only, limits.limit_exits), (Some(true), Some(false)));
+        assert_eq!(account.trust_bot_reports(), account.mode() == v1::AccountMode::Direct && !account.watch);
+    }
+    assert!(shown.strategies[0].protect_positions);
+    assert_eq!(shown.strategies[0].limits, desk.strategies[0].limits, "written values stay");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -280,7 +313,7 @@ async fn repeated_switch_runs_once() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn apply_rejects_outdated_revision() {
-    let fixture = Fixture::new().await;
+    let fixture = Fixture::with_safe_desk().await;
     let shown = fixture.config().show(Request::new(v1::ShowRequest {})).await.unwrap().into_inner();
     let request = |configuration: &v1::Configuration, expected: &str, id: u8| {
         let (configuration, expected) = (Some(configuration.clone()), Some(expected.to_owned()));

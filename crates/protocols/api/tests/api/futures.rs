@@ -142,16 +142,14 @@ impl Fixture {
         api::risk::notes(&self.replica.local(), WALL_MS)
     }
 
-    /// Returns the warnings of a dry run of the present desk with a change, but for the advice to set
-    /// `protect_positions`.
+    /// Returns the warnings of a dry run of the present desk with a change.
     async fn warnings(&self, change: impl FnOnce(&mut v1::Configuration)) -> Result<Vec<String>, Status> {
         let mut desk =
             self.config().show(Request::new(v1::ShowRequest {})).await?.into_inner().configuration.unwrap();
+        desk.accounts.iter_mut().for_each(|account| account.trust_bot_reports = None);
         change(&mut desk);
         let request = v1::ApplyRequest { configuration: Some(desk), dry_run: true, ..Default::default() };
-        let mut warnings = self.config().apply(Request::new(request)).await?.into_inner().warnings;
-        warnings.retain(|warning| !warning.contains("protect_positions is not set"));
-        Ok(warnings)
+        Ok(self.config().apply(Request::new(request)).await?.into_inner().warnings)
     }
 }
 

@@ -13,8 +13,8 @@ fn desk() -> Value {
         }}}},
         "accounts": {"bots": {
             "venue": "sim", "mode": "direct", "window_ms": 3000, "trust_bot_reports": true, "reconciliation": false,
-            "limits": {"message_rate": {"count": 10, "per_ms": 1000}},
-            "symbol_limits": {"BTCUSDT": {"quantity_max": "5"}},
+            "limits": {"message_rate": {"count": 10, "per_ms": 1000}, "long_only": false},
+            "symbol_limits": {"BTCUSDT": {"quantity_max": "5", "limit_exits": true}},
         }},
         "strategies": {"mm": {"accounts": ["bots"], "lease": "desk", "symbols": ["BTCUSDT"]}},
     })

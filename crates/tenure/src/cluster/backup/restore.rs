@@ -86,6 +86,8 @@ struct Restored {
     silenced: Vec<String>,
     /// The counters of elections. They continue above `tokens_above`, and all others have gone back.
     counters_raised: Vec<String>,
+    /// The changes for the desk, if the backup is of an earlier feature level.
+    upgrade_effects: Vec<String>,
     #[serde(skip)]
     has_no_desk: bool,
     took_ms: u64,
@@ -155,6 +157,7 @@ pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()
     let silenced = silenced(&replayed.state);
     let counters_raised = replayed.state.elections().counters().map(ToString::to_string).collect();
     let has_no_desk = replayed.state.trading().configuration.accounts().next().is_none();
+    let upgrade_effects = api::risk::upgrade_effects(&replayed.state, host::wall_ms());
     let response = send(client, head, repository, replayed).await?;
     wait_until_joined(client).await;
 
@@ -175,6 +178,7 @@ pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()
         rights_enforced: access.enforced || response.rights_enforced,
         silenced,
         counters_raised,
+        upgrade_effects,
         has_no_desk,
         took_ms: u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
     };
@@ -253,6 +257,13 @@ fn table(restored: &Restored) -> Table {
     }
     for user in &restored.first_admins_added {
         table.row([format!("  {user}: the token in the nodes' config files")]);
+    }
+
+    if !restored.upgrade_effects.is_empty() {
+        table.row(["the backup is of an earlier feature level, so this changes for the desk:"]);
+    }
+    for effect in &restored.upgrade_effects {
+        table.row([format!("  * {effect}")]);
     }
 
     for (index, step) in next_steps(restored).iter().enumerate() {

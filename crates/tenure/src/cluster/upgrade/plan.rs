@@ -134,6 +134,8 @@ pub fn table(plan: &Plan) -> String {
             "\nfinishing the upgrade changes this for the desk:\n  * {}\n",
             plan.effects.join("\n  * ")
         );
+    } else if plan.steps.iter().all(|step| !step.done) {
+        text += "\nrun this again once a node is replaced: it then lists what finishing the upgrade changes for the desk\n";
     }
     text
 }

@@ -79,8 +79,8 @@ pub fn needs_bot(desk: DeskView<'_>, strategy: &Strategy) -> bool {
         && own_keys.any(|key| is_open_position(desk, key) || desk.exposures.own(key).orders > 0)
 }
 
-/// Returns whether a strategy needs a bot, and has had none for [`BOT_MISSING_MS`]. Without `standbys_min` a bot
-/// that has released its lease is not missed.
+/// Returns whether a strategy needs a bot, and has had none for [`BOT_MISSING_MS`]. Without `standbys_min` a
+/// bot that has released its lease is not missed.
 pub fn is_bot_missing(desk: DeskView<'_>, elections: &Elections, strategy: &Strategy) -> bool {
     let Some(grants) = grants_of(desk, elections, strategy) else { return false };
     let is_overdue = grants.present.is_none() && grants.ended_at.plus_ms(BOT_MISSING_MS) <= desk.clock.now;
@@ -98,8 +98,8 @@ pub fn is_in_crash_loop(desk: DeskView<'_>, elections: &Elections, strategy: &St
         && (strategy.standbys_min > 0 || needs_bot(desk, strategy))
 }
 
-/// Returns the record of a strategy's grants. The state has one only with `standbys_min`, so any other is made
-/// from the history of the lease.
+/// Returns the record of a strategy's grants. The state has one only with `standbys_min`, so any other is
+/// made from the history of the lease.
 fn grants_of(desk: DeskView<'_>, elections: &Elections, strategy: &Strategy) -> Option<Grants> {
     if let Some(recorded) = desk.trading.bots.grants.get(&strategy.id) {
         return Some(recorded.clone());

@@ -6,10 +6,9 @@ use planted::Sabotage;
 
 use super::contracts::shift_contracts;
 use super::suspense::{book_in_place_of_suspense, books_of};
-use crate::AccountId;
 use crate::desk::{DeskMut, DeskView, protection};
 use crate::limits::SAME_TRADE_MS;
-use crate::orders::{FillKey, Order, PositionSide};
+use crate::orders::{FillKey, Order, PositionSide, Side};
 use crate::trading::balance::Transfer;
 use crate::trading::day_loss::count_in_its_day;
 use crate::trading::execution::ExecutionChange;
@@ -18,6 +17,7 @@ use crate::trading::journal::lot::Effect;
 use crate::trading::journal::{Kind, Movement, Payment, Trade};
 use crate::trading::venue::Instrument;
 use crate::trading::{Market, PositionKey};
+use crate::{AccountId, level};
 
 const MINUTE_MS: i64 = 60_000;
 
@@ -38,7 +38,12 @@ pub(crate) fn count_fills(
 
     if changes.is_empty() || !desk.trading.journal.books.contains_key(after.account()) {
         changes.iter().for_each(|change| desk.trading.count_execution(change, level));
-        desk.trading.follow_sales_by_hand(changes.iter().map(|change| (change, time_of(change))), level);
+        desk.trading.follow_sales_by_hand(
+            changes.iter().map(|change| (change, time_of(change))),
+            desk.orders,
+            level,
+            desk.clock.serial,
+        );
         return None;
     }
 
@@ -75,7 +80,8 @@ pub(crate) fn count_fills(
 /// such position stays under the old name, where it is a problem: no bot knows of it.
 fn moved_position(desk: DeskView<'_>, order: &Order) -> Option<PositionKey> {
     let strategy = order.acting_strategy()?;
-    if order.market == Market::Spot && !order.may_be_stop_loss() {
+    let is_entry = order.side() == Some(Side::Buy) && desk.clock.level >= level::OWN_COINS;
+    if order.market == Market::Spot && (is_entry || !order.may_be_stop_loss()) {
         return None;
     }
 
@@ -148,7 +154,12 @@ pub(crate) fn book_trades(desk: &mut DeskMut<'_>, trades: impl IntoIterator<Item
     trades.sort_by_key(must_wait);
 
     let level = desk.clock.level;
-    desk.trading.follow_sales_by_hand(trades.iter().map(|trade| (&trade.change, trade.venue_ms)), level);
+    desk.trading.follow_sales_by_hand(
+        trades.iter().map(|trade| (&trade.change, trade.venue_ms)),
+        desk.orders,
+        level,
+        desk.clock.serial,
+    );
     trades.into_iter().for_each(|trade| book_trade(desk, trade));
 }
 

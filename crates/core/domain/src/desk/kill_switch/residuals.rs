@@ -8,7 +8,7 @@ use crate::desk::{DeskMut, DeskView};
 use crate::orders::{Order, Side};
 use crate::trading::flatten::{Residual, ResidualKind};
 use crate::trading::mass_cancel::MassCancel;
-use crate::trading::{Market, PositionKey, Subject, Total};
+use crate::trading::{Holder, Market, PositionKey, Subject, Total};
 use crate::{AccountId, level};
 
 /// Takes the new fills of an order off the residuals in its symbol. The table must still have the order as it
@@ -20,29 +20,11 @@ pub(super) fn reduce_residuals(desk: &mut DeskMut<'_>, order: &Order) {
         return;
     }
 
-    for (subject, mass_cancel) in &mut desk.trading.switches.mass_cancels {
-        // The flatten of one strategy ignores the fills of the others.
-        let is_of_other_strategy =
-            matches!((subject, order.strategy()), (Subject::Strategy(own), Some(other)) if own != other);
-        let Some(flatten) = mass_cancel.flatten.as_mut().filter(|_| !is_of_other_strategy) else {
-            continue;
-        };
-        let Some(residuals) = flatten.residuals.get_mut(order.account()) else { continue };
-
-        // A sale lowers a long residual and a purchase raises a short one, each at most to zero.
-        let mut left = filled;
-        for residual in residuals.iter_mut().filter(|residual| residual.is_of(&order.position_key())) {
-            let closed = left.min(order.side().map_or(Total::ZERO, |side| residual.closable_by(side)));
-            residual.quantity = if order.side() == Some(Side::Sell) {
-                residual.quantity.minus(closed)
-            } else {
-                residual.quantity.plus(closed)
-            };
-            left = left.minus(closed);
-        }
-
-        residuals.retain(|residual| !residual.quantity.is_zero());
-        flatten.residuals.retain(|_, residuals| !residuals.is_empty());
+    // A sale by hand can be one of the holdings, so it counts only once it is assigned.
+    let key = order.position_key();
+    let awaits_assignment = key.holder == Holder::ByHand && desk.trading.keeps_doubts(&key, desk.clock.level);
+    if let Some(side) = order.side().filter(|_| !awaits_assignment) {
+        desk.trading.switches.reduce_residuals(&key, order.strategy(), side, filled);
     }
 }
 

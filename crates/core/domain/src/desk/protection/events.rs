@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{allowance, failed_exits, fills, incidents, owed_stops, stop_habits, watches};
+use super::{allowance, doubts, failed_exits, fills, incidents, owed_stops, stop_habits, watches};
 use crate::desk::DeskMut;
 use crate::orders::{Intent, Order, OrderId, Reason};
 use crate::trading::incident::IgnoredPrice;
@@ -133,6 +133,7 @@ pub(crate) fn on(desk: &mut DeskMut<'_>, event: Event<'_>) {
             fills::count_entered(desk, before, order);
             stop_habits::note_stop(desk, order);
             let Some(before) = before else { return };
+            doubts::note_fills(desk, before, order);
             fills::follow_sale(desk, before, order);
             owed_stops::note_fills(desk, before, order);
 
@@ -147,7 +148,7 @@ pub(crate) fn on(desk: &mut DeskMut<'_>, event: Event<'_>) {
         }
         Event::TriggerFailed(order) => incidents::note_failed_stop(desk, order),
         Event::PositionChanged(position) => {
-            desk.trading.limit_doubt(position);
+            doubts::follow_position(desk, position);
             stop_habits::follow_position(desk, position);
             incidents::note_position(desk, position);
             watches::follow_watches(desk, position);
@@ -178,7 +179,10 @@ pub(crate) fn on(desk: &mut DeskMut<'_>, event: Event<'_>) {
         }
         Event::Enabled => fills::write_off_earlier_fees(desk),
         Event::MadeDefault => {
-            desk.trading.count_earlier_sales_by_hand();
+            desk.trading.count_earlier_sales_by_hand(desk.clock.serial);
+            for key in Vec::from_iter(desk.trading.protection.doubts.keys().cloned()) {
+                doubts::follow_position(desk, &key);
+            }
             stop_habits::note_resting_stops(desk);
         }
     }

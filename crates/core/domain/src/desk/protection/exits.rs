@@ -7,7 +7,7 @@ use crate::desk::DeskView;
 use crate::level;
 use crate::limits::ADMITTED_STOP_DISTANCE_BPS_MIN;
 use crate::orders::table::Row;
-use crate::orders::{Intent, Order, OrderId, PositionSide, Side, Status, TermAndTime, TimeInForce};
+use crate::orders::{Intent, Order, OrderId, PositionSide, Side, Status, StopKind, TermAndTime, TimeInForce};
 use crate::trading::check::Checked;
 use crate::trading::exit::closed_by;
 use crate::trading::protection::StopEnd;
@@ -72,9 +72,12 @@ pub(crate) fn waivers(
 }
 
 /// Returns whether an order could reverse a futures position, and no stop on its side is open. A stop that is
-/// being canceled can still be filled, so it counts.
+/// being canceled can still be filled, so it counts, as does one whose terms are unknown.
 pub(crate) fn reverses_without_stop(desk: DeskView<'_>, intent: &Intent) -> bool {
-    let is_stop = |order: &&Row| order.may_be_stop_loss() && order.side() == Some(intent.side);
+    let is_stop = |order: &&Row| {
+        order.stop_kind().is_some_and(|kind| kind != StopKind::TakeProfit)
+            && order.side() == Some(intent.side)
+    };
     desk.clock.level >= level::REVERSALS_WITHOUT_STOPS
         && desk.risk().limits_reversals(intent)
         && !desk.orders.open_in(&intent.account, &intent.symbol).iter().any(is_stop)

@@ -28,7 +28,7 @@ pub enum LostStop {
     Owed,
     /// The strategy has `stop_required` or uses stops, and has placed none in time.
     Missing,
-    /// The position has no stop after a restore, and the lost part of the log may have had one.
+    /// The position lacks a stop after a restore, and the lost part of the log may have had one.
     Unknown,
 }
 
@@ -154,8 +154,8 @@ pub(super) fn is_lost_to_market(desk: DeskView<'_>, key: &PositionKey, stop: &Or
     stop.venue.is_alive() && position_stops::is_passed(desk, stop) && !is_acknowledged
 }
 
-/// Returns whether a protected position has no stop at all while the kill switch of a restore is engaged,
-/// for no known cause.
+/// Returns whether a position that is not fully covered lacks a stop while the kill switch of a restore is
+/// engaged, for no known cause. Unless its bot uses stops, a part is enough.
 fn is_bare_after_recovery(desk: DeskView<'_>, key: &PositionKey, stops: &PositionStops<'_>) -> bool {
     // Until the leader has read the symbol again, the exchange can have a stop that the log lacks.
     if !desk.trading.switches.is_recovering
@@ -171,5 +171,10 @@ fn is_bare_after_recovery(desk: DeskView<'_>, key: &PositionKey, stops: &Positio
 
     // A trailing stop gives no cover, but the lost part of the log may have had its activation.
     let may_trail = stops.of_kind(StopKind::Unactivated).any(|stop| stop.venue.is_alive());
-    is_open && !is_explained && !may_trail && desk.protects(key) && stops.cover().quantity.is_zero()
+
+    // A position can have grown beyond its stop while the cluster was down.
+    let uses_stops =
+        desk.trading.protection.stop_habits.contains_key(key) && super::stop_habits::requires_stop(desk, key);
+    let lacks_stop = uses_stops || stops.cover().quantity.is_zero();
+    is_open && !is_explained && !may_trail && desk.protects(key) && lacks_stop
 }

@@ -16,6 +16,7 @@
 
 mod activation;
 mod allowance;
+mod doubts;
 mod events;
 mod exits;
 mod failed_exits;

@@ -56,7 +56,11 @@ pub(super) fn note_refused_order(
     let is_stop = asked.is_some() || (is_valid && intent.options.trailing_delta_bps.is_some());
     let moves_stop = is_stop && matches!(overlap, Overlap::Both | Overlap::Greater { .. });
     let meets_obstacle = asked.as_ref().is_some_and(|terms| is_obstructed(desk, &key, terms));
-    if moves_stop || meets_obstacle || canceled_by_bot(desk.view(), &key).is_some() {
+
+    // The exchange would have taken a stop that exceeds the own coins, so those are owed theirs.
+    let is_too_large = reasons.iter().any(|reason| matches!(reason, Reason::LongOnly { .. }));
+    let exceeds_own_coins = asked.is_some() && is_too_large && desk.risk().sells_only_own_coins(&key);
+    if moves_stop || meets_obstacle || exceeds_own_coins || canceled_by_bot(desk.view(), &key).is_some() {
         owe(desk, &key, asked);
     }
 }
@@ -296,7 +300,8 @@ pub(crate) fn owed_quantity(desk: DeskView<'_>, key: &PositionKey) -> Total {
 
     match (desk.trading.configuration.market_of(&key.account), desk.risk().closing_side(key)) {
         (Market::Spot, Side::Sell) => {
-            without_stop.min(desk.risk().certainly_held(key)).minus(desk.trading.remainder(key))
+            let unsold = desk.risk().certainly_held(key).plus(desk.trading.offered_doubt(key));
+            without_stop.min(unsold).minus(desk.trading.remainder(key))
         }
         _ => without_stop,
     }

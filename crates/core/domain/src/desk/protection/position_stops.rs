@@ -209,7 +209,11 @@ fn stops_within_position(
             // zero. It does if the stop is less than twice the position.
             let is_only_stop = order.may_be_stop_loss() && committed.is_zero() && desk.protects(key);
             let is_better_than_none = is_only_stop && added < protectable.plus(protectable);
-            if !order.is_stop() || !(fits || is_better_than_none) {
+
+            // The smaller successor of such a stop adds nothing to it.
+            let is_successor =
+                *counted > Total::ZERO && added.is_zero() && desk.risk().sells_only_own_coins(key);
+            if !order.is_stop() || !(fits || is_better_than_none || is_successor) {
                 continue;
             }
             stops.insert(order.id);

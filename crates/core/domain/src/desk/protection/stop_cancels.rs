@@ -7,7 +7,7 @@
 //!    message rates.
 //! 3. The position [needs](PositionStops::needs) the stop.
 
-use super::{PositionStops, allowance, position_stops};
+use super::{PositionStops, allowance, doubts, position_stops};
 use crate::LeaseName;
 use crate::desk::DeskView;
 use crate::orders::reason::Scope;
@@ -143,8 +143,8 @@ pub(crate) fn reasons_against_size(desk: DeskView<'_>, stop: &Order) -> Vec<Reas
     tables.iter().map(|key| Reason::LongOnly { scope: key.scope(), sellable: sellable.decimal() }).collect()
 }
 
-/// Returns the quantity that the exits of a protected Spot position can have, if that is less than its
-/// stop would sell.
+/// Returns the quantity that the exits of a protected Spot position can have, if that is less than the
+/// successor of its stop would sell.
 fn sellable_below_stop(desk: DeskView<'_>, stop: &Order) -> Option<Total> {
     let key = &position_stops::current_holder(desk, stop.position_key());
     if stop.market != Market::Spot || stop.side() != Some(Side::Sell) || !desk.protects(key) {
@@ -153,12 +153,15 @@ fn sellable_below_stop(desk: DeskView<'_>, stop: &Order) -> Option<Total> {
 
     let risk = desk.risk();
     let quantity = Total::from(stop.open_quantity().unwrap_or_default());
-    let (sellable, cut_max) = if risk.sells_only_own_coins(key) {
-        (risk.room_for_sale(key, Overlap::None).plus(quantity).max(Total::ZERO), desk.cut_max(key))
-    } else {
-        (risk.closable(key, Side::Sell), Total::ZERO)
-    };
-    (sellable.plus(cut_max) < quantity).then_some(sellable)
+    if !risk.sells_only_own_coins(key) {
+        return Some(risk.closable(key, Side::Sell)).filter(|closable| *closable < quantity);
+    }
+
+    // In doubt, the bot of a stand-in or of an earlier stop would ask for the whole position again.
+    let overlap = Overlap::Greater { quantity, notional: Total::ZERO };
+    let sellable = risk.room_for_sale(key, overlap).max(Total::ZERO);
+    let must_stay = (stop.is_closing || doubts::is_earlier_sale(desk, stop)) && desk.is_in_doubt(key);
+    (must_stay || sellable.plus(desk.cut_max(key)) < quantity).then_some(sellable)
 }
 
 /// Returns all message rates of a position while its strategy's allowance for exits has no room. The

@@ -8,8 +8,8 @@ use crate::desk::DeskView;
 use crate::orders::{Intent, Order, Side};
 use crate::trading::{Overlap, PositionKey, Total};
 
-/// Returns the intent with the quantity that may be sent. `replaced` is the order that it replaces. A sale that
-/// exceeds its position for another cause stays as it is, and the check refuses it.
+/// Returns the intent with the quantity that may be sent. `replaced` is the order that it replaces. A sale
+/// that exceeds its position for another cause stays as it is, and the check refuses it.
 pub(super) fn cut_to_position(desk: DeskView<'_>, mut intent: Intent, replaced: Option<&Order>) -> Intent {
     let risk = desk.risk();
     let key = PositionKey::of(&intent);

@@ -5,13 +5,13 @@
 //! not, it [gives way](super::lift) like a stand-in.
 
 use super::{authorization, cancel};
-use crate::desk::protection::PositionStops;
-use crate::desk::{DeskMut, DeskView, kill_switch};
+use crate::desk::protection::{self, PositionStops};
+use crate::desk::{DeskMut, DeskView, kill_switch, order_store};
 use crate::orders::command::OrderAnswer;
 use crate::orders::options::Options;
 use crate::orders::order::Chain;
 use crate::orders::table::Row;
-use crate::orders::{Intent, Order, OrderId, Side, StopKind, TermAndTime};
+use crate::orders::{Intent, Order, OrderId, Side, Status, StopKind, TermAndTime};
 use crate::trading::flatten::LiftedStop;
 use crate::trading::protection::StopEnd;
 use crate::trading::{Market, PositionKey, Total};
@@ -42,21 +42,29 @@ pub(super) fn oversized_stop(desk: DeskView<'_>, key: &PositionKey, present: Ter
 
     // A stop that is being moved would count twice.
     let stops = own_stops(desk, key);
-    let are_settled = stops.iter().all(|stop| stop.cancels.is_empty() && desk.orders.is_resting(stop));
+    let stays = |stop: &Order| {
+        stop.cancels.is_empty()
+            || protection::awaits_successor(desk, stop) && stop.status(present) != Status::PendingCancel
+    };
+    let are_settled = stops.iter().all(|stop| stays(stop) && desk.orders.is_resting(stop));
     stops.last().filter(|_| are_settled && excess(desk, key) > Total::ZERO).map(|stop| stop.id)
 }
 
-/// Authorises the replacement of an oversized stop. Returns `None` if too little is left for a stop, or if the
-/// exchange could not replace this one in one request.
+/// Authorises the replacement of an oversized stop. Returns `None` if too little is left for a stop, or if
+/// the exchange could not replace this one in one request.
 pub(super) fn replace_by_smaller(
     desk: &mut DeskMut<'_>,
     key: &PositionKey,
     id: OrderId,
     wall_ms: i64,
 ) -> Option<OrderAnswer> {
+    let old = desk.orders.get(id)?;
+    let intent = smaller_intent(desk.view(), key, old, wall_ms)?;
+    desk.view().conditional_overlap(old, &intent)?;
+
+    // A failed cancel of its bot must not take the stop away without the successor.
+    order_store::take_back_cancels(desk, id);
     let mut old = (**desk.orders.get(id)?).clone();
-    let intent = smaller_intent(desk.view(), key, &old, wall_ms)?;
-    desk.view().conditional_overlap(&old, &intent)?;
 
     // The exchange fills at most one order of a chain.
     let first = old.first_alternative().unwrap_or(id);
@@ -81,10 +89,17 @@ fn is_oversold(desk: DeskView<'_>, key: &PositionKey) -> bool {
         && desk.risk().sells_only_own_coins(key)
 }
 
+/// Returns the stops that sell a position, also those whose cancel waits until their bot could place the
+/// next.
 fn own_stops<'a>(desk: DeskView<'a>, key: &'a PositionKey) -> Vec<&'a Row> {
     let stops = PositionStops::of(desk, key);
     let kinds = [StopKind::StopLoss, StopKind::Unactivated].into_iter();
-    kinds.flat_map(|kind| stops.of_kind(kind)).filter(|stop| stop.side() == Some(Side::Sell)).collect()
+    let waiting = desk.orders.resting(&key.account, &key.symbol).filter(|order| {
+        order.position_key() == *key && order.may_be_stop_loss() && protection::awaits_successor(desk, order)
+    });
+
+    let all = kinds.flat_map(|kind| stops.of_kind(kind)).chain(waiting);
+    all.filter(|stop| stop.side() == Some(Side::Sell)).collect()
 }
 
 /// Returns the quantity by which the stops of a position exceed it. A doubt does not count: the stop stays

@@ -102,8 +102,8 @@ fn submit_legs(desk: &mut DeskMut<'_>, legs: Vec<Intent>, submit: &Submit) -> Re
     Ok(Answer::Order(Box::new(answer)))
 }
 
-/// Gives an order by amount its quantity, cuts a Spot sale to its position, and adds `reduce_only` to a futures
-/// exit that would be refused for the lack of it.
+/// Gives an order by amount its quantity, cuts a Spot sale to its position, and adds `reduce_only` to a
+/// futures exit that would be refused for the lack of it.
 fn prepared(desk: DeskView<'_>, present: TermAndTime, mut submission: Submission) -> Submission {
     let wall_ms = submission.wall_ms;
     let sized = submission.legs.into_iter().map(|leg| desk.risk().sized(leg, wall_ms));

@@ -84,14 +84,7 @@ pub fn advice(
 
     // Unassigned trades may have closed a part of the position already.
     if is_against_position {
-        for holder in Unassigned::ALL {
-            let quantity = risk.unassigned_against(&key, intent.side, holder);
-            advice.extend((!quantity.is_zero()).then_some(Advice::Unassigned {
-                holder,
-                quantity,
-                position: key.clone(),
-            }));
-        }
+        advice.extend(unassigned_trades(desk, &key, intent.side));
     }
 
     // No cancel helps a sale beyond the own coins. A grid or a market maker can be meant to begin with one.
@@ -113,6 +106,18 @@ pub fn advice(
     let is_in_the_way = overlap.added_quantity(intent.quantity.into()).is_zero() || overlap == Overlap::Both;
     if old.is_some_and(|old| old.side() == Some(intent.side)) && is_in_the_way {
         advice.push(Advice::CancelFirst);
+    }
+    advice
+}
+
+/// Names the unassigned trades that count against a position which orders on this side close.
+pub fn unassigned_trades(desk: DeskView<'_>, position: &PositionKey, side: Side) -> Vec<Advice> {
+    let mut advice = Vec::new();
+    for holder in Unassigned::ALL {
+        let quantity = desk.risk().unassigned_against(position, side, holder);
+        if !quantity.is_zero() {
+            advice.push(Advice::Unassigned { holder, quantity, position: position.clone() });
+        }
     }
     advice
 }
@@ -171,7 +176,7 @@ impl fmt::Display for Advice {
             }
             Self::GiveCoins(position) => write!(
                 f,
-                "if the strategy is meant to sell coins of the holdings, give them to it: `{} --by QUANTITY --reason WHY`",
+                "if the bot has missed a sale, correct its trade; only if it is meant to sell your holdings, give it coins: `{} --by QUANTITY --reason WHY`",
                 adjust_command(position)
             ),
             Self::CancelFirst => f.write_str(

@@ -13,7 +13,7 @@ mod obstacles;
 mod problems;
 mod urgency;
 
-pub use advice::{Advice, advice};
+pub use advice::{Advice, advice, unassigned_trades};
 pub use gateway::{GatewayAccount, count_unresolved, gateway_accounts};
 pub use obstacles::{
     account_obstacles, awaits_take_over, exceeded_loss_limits, switch_obstacles, symbol_obstacles,

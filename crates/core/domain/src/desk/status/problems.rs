@@ -316,6 +316,10 @@ fn unassigned_against_strategies(desk: DeskView<'_>) -> Vec<RiskProblem> {
         }
     }
 
+    // The question remains when a stop has sold the coins in doubt.
+    let with_sales = desk.trading.protection.sales_by_hand.keys();
+    by_hand.extend(with_sales.filter(|key| !desk.is_dust(key, desk.trading.sold_twice(key))).cloned());
+
     let problem = |position: PositionKey| {
         let sold = desk.trading.sold_by_hand(&position);
         let quantity = if sold.is_zero() { desk.trading.quantity(&position) } else { sold.negated() };

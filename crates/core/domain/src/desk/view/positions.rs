@@ -99,14 +99,14 @@ impl DeskView<'_> {
         !self.is_dust(key, self.risk().all_unassigned_against(key, Side::Sell))
     }
 
-    /// Returns the most by which a sale is cut to the own coins of its position. In doubt none is: its bot must
-    /// not take a trade for closed of which a part may be left.
+    /// Returns the most by which a sale is cut to the own coins of its position. In doubt none is: its bot
+    /// must not take a trade for closed of which a part may be left.
     pub(crate) fn cut_max(self, key: &PositionKey) -> Total {
         if self.is_in_doubt(key) { Total::ZERO } else { self.risk().overlooked_coins(key) }
     }
 
-    /// Returns whether a quantity is between zero and a position, before or after its fees. Sales by hand can be
-    /// assigned even if purchases by hand offset them.
+    /// Returns whether a quantity is between zero and a position, before or after its fees. Sales by hand can
+    /// be assigned even if purchases by hand offset them.
     pub(crate) fn has_quantity(self, key: &PositionKey, quantity: Total) -> bool {
         let sold = if key.holder == Holder::ByHand { self.trading.sold_by_hand(key) } else { Total::ZERO };
         let bounds =

@@ -17,9 +17,9 @@ impl RiskView<'_> {
     /// Returns the quantity that the log sets against an entry, and that may be gone when the entry is
     /// filled. The caller adds it to the position after the order.
     ///
-    /// A reducing order can close the opposite position first, so that the entry is filled from zero. So for a
-    /// position with a stop the result is the whole position, or more if a reducing order may have closed more
-    /// than that already.
+    /// A reducing order can close the opposite position first, so that the entry is filled from zero. So for
+    /// a position with a stop the result is the whole position, or more if a reducing order may have closed
+    /// more than that already.
     ///
     /// Otherwise it is the part beyond `position_max`, so that no reversal is greater than the last. Example:
     /// with a limit of 10 and a short position of 15, the result for a buy is 5, so a buy of 20 passes, and

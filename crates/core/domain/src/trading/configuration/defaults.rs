@@ -39,8 +39,8 @@ impl Draft {
         self
     }
 
-    /// Returns a stored desk as [`level::SAFE_DEFAULTS`] makes it. The log does not show whether its owner has
-    /// asked to distrust bots, so they are trusted wherever nobody else reports on an order.
+    /// Returns a stored desk as [`level::SAFE_DEFAULTS`] makes it. The log does not show whether its owner
+    /// has asked to distrust bots, so they are trusted wherever nobody else reports on an order.
     pub fn upgraded(mut self) -> Self {
         for account in self.accounts.iter_mut().filter(|account| !account.is_followed()) {
             account.bot_reports = Weight::Evidence;

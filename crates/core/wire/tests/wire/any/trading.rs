@@ -20,7 +20,6 @@ use domain::trading::configuration::{Configuration, Day, Draft, Problem, Revisio
 use domain::trading::counters::{Counters, LastTrade, NotionalKey};
 use domain::trading::delayed_switch::{DelayedSwitch, Releases};
 use domain::trading::failures::{Failures, Streak};
-use domain::trading::gaps::Gaps;
 use domain::trading::incident::{ExcessSales, FailedStop, IgnoredPrice, Incidents};
 use domain::trading::lease_loss::{Grant, LeaseLoss};
 use domain::trading::ledger::{Ledger, LedgerEntry, Ledgers};
@@ -29,10 +28,10 @@ use domain::trading::market::{MarketPrice, MarketPrices};
 use domain::trading::mass_cancel::{MassCancel, Stage};
 use domain::trading::profit::{DayProfit, PositionSums, Profits};
 use domain::trading::protection::{
-    EndedStop, FailedExits, OwedStop, Protection, SalesByHand, StopEnd, StopHabit, StopTerms, SuccessorPass,
-    Watch,
+    Doubt, EndedStop, FailedExits, OwedStop, Protection, SalesByHand, StopEnd, StopHabit, StopTerms,
+    SuccessorPass, Watch,
 };
-use domain::trading::reconciled::Reconciled;
+use domain::trading::reconciled::{Gaps, Reconciled};
 use domain::trading::reserve::Reserves;
 use domain::trading::scope::{Holder, LimitKey, Owner, PositionKey, Subject, Unassigned};
 use domain::trading::strategy::Strategy as Trader;
@@ -788,10 +787,21 @@ fn protection() -> BoxedStrategy<Protection> {
         btree_map(name(), time(), 0..3),
         btree_map(position_key(), total(), 0..3),
         btree_map((name::<AccountId>(), name::<Symbol>(), select(&Side::ALL)), total(), 0..3),
-        [(); 3].map(|()| btree_map(position_key(), total(), 0..3)),
+        [(); 2].map(|()| btree_map(position_key(), total(), 0..3)),
         btree_map(
             position_key(),
-            (total(), any::<i64>()).prop_map(|(quantity, last_ms)| SalesByHand { quantity, last_ms }),
+            [total(), total(), total()].prop_map(|[quantity, exposed, offered]| Doubt {
+                quantity,
+                exposed,
+                offered,
+            }),
+            0..3,
+        ),
+        btree_map(
+            position_key(),
+            (total(), total(), any::<i64>(), serial()).prop_map(|(quantity, sold_again, last_ms, serial)| {
+                SalesByHand { quantity, sold_again, last_ms, serial }
+            }),
             0..3,
         ),
         btree_map(
@@ -807,7 +817,8 @@ fn protection() -> BoxedStrategy<Protection> {
                 exit_clocks,
                 old_fees,
                 entered_beside_exits,
-                [remainders, closed_fees, doubts],
+                [remainders, closed_fees],
+                doubts,
                 sales_by_hand,
                 stop_habits,
             )| Protection {

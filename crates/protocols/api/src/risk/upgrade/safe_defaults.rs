@@ -2,29 +2,34 @@
 
 use domain::State;
 use domain::orders::report::Weight;
-use domain::trading::account::Account;
-use domain::trading::limits::Limits;
+use domain::trading::account::{Account, AccountMode};
 use domain::trading::strategy::Strategy;
 use domain::trading::{Holder, Market, PositionKey, Total};
 
 use crate::account::position::options;
-use crate::risk::{first_of, named};
+use crate::risk::{first_of, shorts};
 
 /// Name of the strategy that `tenure setup` writes for orders by hand.
 const MANUAL: &str = "manual";
 
-/// Returns the changes of the desk, their meaning for each strategy, and the steps that an operator should take
-/// first.
+/// Returns the changes of the desk, their meaning for each strategy, and the steps that an operator should
+/// take first.
 pub(super) fn effects(state: &State) -> Vec<String> {
     let configuration = &state.trading().configuration;
     let changes = configuration.upgrade_changes().into_iter().map(|change| format!("desk: {change}"));
     let strategies = configuration.strategies().filter_map(|strategy| new_behaviour(state, strategy));
 
     let positions = || state.trading().position_keys();
-    let shorts = first_of(positions().filter_map(|key| short_on_spot(state, key)));
+    let shorts = positions().filter_map(|key| shorts::describe(state, key));
+    let shorts = first_of(shorts.map(|(what, cure)| format!("{what}; first run: {cure}")));
     let sales = first_of(positions().filter_map(|key| unassigned_sale(state, key)));
 
-    changes.chain(strategies).chain(shorts).chain(sales).chain(dead_man_switch_by_hand(state)).collect()
+    let for_every_desk = [
+        "after a restore or a recovery, an unknown idempotency key from before it is refused",
+        "an account whose symbols name an asset otherwise than its exchange takes only exits",
+    ];
+    let steps = shorts.into_iter().chain(sales).chain(dead_man_switch_by_hand(state));
+    for_every_desk.map(String::from).into_iter().chain(changes).chain(strategies).chain(steps).collect()
 }
 
 /// Describes all that changes for one strategy; `None` if nothing does.
@@ -34,8 +39,9 @@ fn new_behaviour(state: &State, strategy: &Strategy) -> Option<String> {
     let has_account = |is_wanted: fn(&Account) -> bool| accounts().any(is_wanted);
 
     let of_accounts = accounts().flat_map(|account| account.symbol_limits.values().chain([&account.limits]));
-    let mut tables = of_accounts.chain(strategy.symbol_limits.values()).chain([&strategy.limits]);
-    let traps_exits = tables.any(|limits: &Limits| limits.has_size() && limits.limit_exits.is_none());
+    let tables = Vec::from_iter(of_accounts.chain(strategy.symbol_limits.values()).chain([&strategy.limits]));
+    let traps_exits = tables.iter().any(|limits| limits.has_size() && limits.limit_exits.is_none());
+    let limits_loss = tables.iter().any(|limits| limits.daily_loss_max.is_some());
 
     let is_spot = |account: &Account| account.market() == Market::Spot;
     let is_direct = accounts().any(|account| configuration.is_direct(&account.id));
@@ -44,9 +50,10 @@ fn new_behaviour(state: &State, strategy: &Strategy) -> Option<String> {
 
     let changes = [
         (sells_holdings, "on Spot it can no longer sell the holdings, unless you then set long_only = false"),
+        (has_account(is_spot), "a sale beyond its own coins is cut by the fees, or refused"),
         (
-            has_account(is_spot),
-            "a sale beyond its own coins is cut by the fees, or refused, and a stop that is too large is replaced",
+            has_account(|account| account.market() == Market::Spot && account.mode == AccountMode::Gateway),
+            "a stop that is too large is replaced",
         ),
         (
             !strategy.protect_positions || is_direct,
@@ -57,6 +64,10 @@ fn new_behaviour(state: &State, strategy: &Strategy) -> Option<String> {
             "the loss of its lease leaves its stops",
         ),
         (traps_exits, "its exits pass the limits on size"),
+        (
+            limits_loss && has_account(Account::is_followed),
+            "daily_loss_max counts fees in every asset, refuses entries while a price is missing, and outlasts a restore",
+        ),
         (
             has_account(|account| !account.is_followed() && account.bot_reports == Weight::Hint),
             "its bot's reports close its orders, and count for the circuit breaker",
@@ -74,21 +85,6 @@ fn new_behaviour(state: &State, strategy: &Strategy) -> Option<String> {
     let changes =
         Vec::from_iter(changes.into_iter().filter(|(applies, _)| *applies).map(|(_, change)| change));
     (!changes.is_empty()).then(|| format!("strategy {}: {}", strategy.id, changes.join("; ")))
-}
-
-/// Describes a strategy that has sold holdings. Its next purchases would only fill that gap, and could be neither
-/// sold nor protected.
-fn short_on_spot(state: &State, key: &PositionKey) -> Option<String> {
-    let strategy = key.holder.strategy().filter(|_| is_spot(state, key))?;
-    let missing = state.trading().held(key).negated();
-    (missing > Total::ZERO).then(|| {
-        format!(
-            "{} is short {missing}, and could not sell that much of its next purchases; first run: \
-             tenure position adjust {} --strategy {strategy} --by {missing} --reason WHY",
-            named(key),
-            options(key)
-        )
-    })
 }
 
 /// Describes sales by hand that will count against a strategy's position.
