@@ -199,10 +199,14 @@ impl Controller {
 
     /// Proposes another cancel of an order. It is sent once the log has authorised it.
     async fn cancel_again(&self, order: OrderId) {
-        let Some((row, present)) = self.order(order).zip(self.present()) else { return };
+        let Some(present) = self.present() else { return };
         let (repetition, is_in_mass_cancel) = {
             let state = self.0.replica.local();
-            (requests::cancel_repetition(state.desk(), &row, present), state.desk().is_in_mass_cancel(&row))
+            let desk = state.desk();
+
+            // A release can have taken the cancel back since the order was chosen.
+            let Some(row) = state.orders().get(order).filter(|row| desk.has_firm_cancel(row)) else { return };
+            (requests::cancel_repetition(desk, row, present), desk.is_in_mass_cancel(row))
         };
 
         let by = match repetition {

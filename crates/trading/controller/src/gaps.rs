@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use domain::trading::command::TradingAction;
-use domain::trading::gaps::Gaps;
+use domain::trading::reconciled::Gaps;
 use domain::{State, Symbol, level};
 use tokio::time::sleep;
 

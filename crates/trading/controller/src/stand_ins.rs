@@ -1,6 +1,6 @@
 //! Places the stand-in stops that the cluster owes, withdraws those that are surplus, and replaces stops
-//! that are too large. The state decides what is due, and this loop only decides when. It must never wait for a
-//! query.
+//! that are too large. The state decides what is due, and this loop only decides when. It must never wait for
+//! a query.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

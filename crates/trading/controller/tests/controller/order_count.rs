@@ -77,6 +77,12 @@ async fn only_one_order_probes_after_fill() {
 #[tokio::test(start_paused = true)]
 async fn last_orders_are_kept_for_exits() {
     let mut harness = Harness::open_at(json!({"orders_per_day": 60})).await;
+    let allow_stops = |desk: &mut domain::trading::Draft| {
+        for instrument in desk.venues[0].symbols.values_mut() {
+            instrument.order_types.insert(OrderType::StopLossLimit);
+        }
+    };
+    harness.configure(allow_stops).await;
     hold(&harness, "BTCUSDT", "1").await;
 
     let mut count_placed = async |side, price: &str, stop_price: Option<&str>| {

@@ -8,7 +8,7 @@ use domain::orders::command::{Authority, Cancel, OrderAction};
 use domain::orders::order::Sender;
 use domain::orders::reason::Reason;
 use domain::orders::{OrderId, OrderType, Side, Status};
-use domain::trading::command::TradingAction;
+use domain::trading::command::{Adjustment, TradingAction};
 use domain::trading::{BreakerTransition, Draft, Market, Phase, Subject};
 use domain::{Action, LeaseName, Serial};
 use serde_json::{Value, json};
@@ -152,6 +152,44 @@ async fn added_coins_get_a_stand_in() {
         sleep(Duration::from_secs(10)).await;
         assert_eq!(bot.stops().await, [format!("{} at 92", bot.of_entries(2))]);
         assert!(!bot.has_lost_stop().await);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn lowered_position_gets_a_smaller_stop() {
+    let bot = Bot::start(Market::Spot).await;
+    let own_coins_only = |desk: &mut Draft| {
+        protect(desk);
+        desk.accounts[0].limits.long_only = Some(true);
+    };
+    bot.harness.configure(own_coins_only).await;
+    let position = bot.harness.leading().await.local().orders().get(bot.stop).unwrap().position_key();
+
+    for (change, stops) in [("-0.4", vec!["0.599 at 90"]), ("-0.2", vec!["0.399 at 90"]), ("-0.399", vec![])]
+    {
+        let adjustment = Adjustment {
+            account: position.account.clone(),
+            symbol: position.symbol.clone(),
+            position_side: position.position_side,
+            from: None,
+            to: position.holder.strategy().cloned(),
+            quantity: parse(change),
+            price: None,
+        };
+        let adjust = TradingAction::AdjustPosition { adjustment, key: None, audit: Box::new(audit()) };
+        bot.harness.propose(Action::Trading(Box::new(adjust))).await;
+
+        bot.until_stops(5, &Vec::from_iter(stops.into_iter().map(String::from))).await;
+        sleep(Duration::from_secs(1)).await;
+        assert!(!bot.has_lost_stop().await);
+
+        // Each successor has the id of the bot's own stop.
+        let state = bot.harness.leading().await.local();
+        for stop in
+            state.orders().resting(&position.account, &position.symbol).filter(|order| order.is_stop())
+        {
+            assert_eq!(stop.former_id(), Some(bot.stop.to_string()));
+        }
     }
 }
 
