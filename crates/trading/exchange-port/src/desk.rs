@@ -54,8 +54,8 @@ impl Desk {
     }
 }
 
-/// Returns whether `long_only` holds on Spot. The narrowest table that has it decides, and of two equally narrow
-/// ones the stricter.
+/// Returns whether `long_only` holds on Spot. The narrowest table that has it decides, and of two equally
+/// narrow ones the stricter.
 fn is_long_only(account: &v1::Account, strategy: &v1::Strategy, symbol: &str) -> bool {
     let in_table = |limits: &Option<v1::Limits>| limits.as_ref()?.long_only;
     let in_symbol =

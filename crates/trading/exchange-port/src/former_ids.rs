@@ -32,8 +32,8 @@ const ID_DIGITS: usize = 9;
 const ID_BASE: u32 = 36;
 
 impl Port {
-    /// Reads the strategy's adopted and resized orders of one symbol or of all into the view, which lacks those
-    /// that have closed before the port started.
+    /// Reads the strategy's adopted and resized orders of one symbol or of all into the view, which lacks
+    /// those that have closed before the port started.
     pub(crate) async fn read_adopted(&self, symbol: Option<&str>, deadline: Deadline) -> Result<(), Refusal> {
         // An older node would skip the filter, and list all orders.
         if !self.has_level(PROTECTION_LEVEL, deadline).await? {

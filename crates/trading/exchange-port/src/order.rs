@@ -66,7 +66,8 @@ pub(crate) enum Origin {
     Adopted,
     /// It is external only because the cluster was restored from an earlier backup.
     Restored,
-    /// The cluster has placed it instead of the stop with this id in the log, which was greater than its position.
+    /// The cluster has placed it instead of the stop with this id in the log, which was greater than its
+    /// position.
     Resized(u64),
     /// It was placed by hand or by the exchange. Only such an order is not covered by the lease.
     Foreign,

@@ -1,7 +1,8 @@
 //! Joins a stop and its resized successor, so that the bot sees one order that has become smaller.
 //!
-//! The exchange cancels the stop, and then places the successor. A bot that saw the cancel would place another
-//! stop. So the end of the stop is held back until the successor has an outcome, and shown only if that fails.
+//! The exchange cancels the stop, and then places the successor. A bot that saw the cancel would place
+//! another stop. So the end of the stop is held back until the successor has an outcome, and shown only if
+//! that fails.
 
 use std::collections::BTreeMap;
 

@@ -508,6 +508,59 @@ mod tests {
         take(&mut subscription)
     }
 
+    fn stop_version(id: u64, serial: u64, status: OrderStatus, trades: &[u64]) -> v1::Order {
+        v1::Order { stop_price: Some("9".into()), ..version(id, serial, status, trades) }
+    }
+
+    /// Returns a version of the stop 9, which takes the place of the stop 3.
+    fn successor(serial: u64, status: OrderStatus, trades: &[u64]) -> v1::Order {
+        v1::Order {
+            quantity: "2".into(),
+            flags: vec!["closing".into()],
+            replaced_id: Some(3),
+            former_order_id: Some("3".into()),
+            ..stop_version(9, serial, status, trades)
+        }
+    }
+
+    /// Returns the stop 3, and the changes of its replacement up to its cancel.
+    fn resize() -> (v1::Order, [v1::Order; 2]) {
+        let canceled = stop_version(3, 10, OrderStatus::Canceled, &[]);
+        (stop_version(3, 4, OrderStatus::Open, &[]), [successor(9, OrderStatus::Submitting, &[]), canceled])
+    }
+
+    #[test]
+    fn resized_stop_stays_one_order() {
+        let (stop, begun) = resize();
+        let view = View::new(DIALECT.order_events);
+        let mut subscription = view.events.subscribe();
+        apply(&view, &stop);
+        view.begin(5, 0);
+
+        let shown = || {
+            Vec::from_iter(
+                view.list(None, |_| true)
+                    .iter()
+                    .map(|it| (it.known_id, it.status(), it.terms.quantity.to_string())),
+            )
+        };
+        begun.iter().for_each(|order| apply(&view, order));
+        assert_eq!(shown(), [(3, "NEW", "3".to_owned())]);
+        apply(&view, &successor(11, OrderStatus::Open, &[]));
+        assert_eq!(shown(), [(3, "NEW", "2".to_owned())]);
+        assert_eq!(take(&mut subscription), [""; 0]);
+
+        apply(&view, &successor(12, OrderStatus::Filled, &[1, 2]));
+        assert_eq!(take(&mut subscription), ["NEW NEW 0", "TRADE PARTIALLY_FILLED 1", "TRADE FILLED 2"]);
+    }
+
+    #[test]
+    fn failed_resize_shows_the_cancel() {
+        let (stop, begun) = resize();
+        let after = [&begun[..], &[successor(11, OrderStatus::Rejected, &[])]].concat();
+        assert_eq!(events(&[stop], &after), ["CANCELED CANCELED 0"]);
+    }
+
     /// The filled stop leg alone gives no event. With its target leg the whole history follows in Binance's
     /// order: both legs are new, the target expires, and the stop triggers (`NEW` again) and trades.
     #[test]

@@ -1,9 +1,10 @@
 //! Narrows the account's balances to the strategy's *own coins*, for a strategy with `long_only` or under
 //! `--own-balances`.
 //!
-//! These are the assets that the strategy trades. Their balance is the quantity that it certainly has, so a bot
-//! notices a flatten, and sells neither holdings nor the coins of another strategy. It never exceeds the
-//! account's balance. An asset that the strategy can also pay with is its own only while it has a position in it.
+//! These are the assets that the strategy trades. Their balance is the quantity that it certainly has, so a
+//! bot notices a flatten, and sells neither holdings nor the coins of another strategy. It never exceeds the
+//! account's balance. An asset that the strategy can also pay with is its own only while it has a position in
+//! it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
