@@ -28,7 +28,7 @@ use domain::trading::mass_cancel::Stage;
 use domain::trading::{CheckContext, Day, MarketPrice, Subject, TradingBlock, Unassigned};
 use domain::{
     Action, Answer, Audit, Cause, Command, FeatureLevel, LogTime, NodeId, Position, Stamp, State, Tenure,
-    Token,
+    Token, level,
 };
 
 use crate::model::Model;
@@ -367,12 +367,13 @@ fn trading_action(event: &Event, model: &Model) -> TradingAction {
         }
         Event::Edit(edit) => {
             let tag = Tag::parse("desk").expect("it has four characters");
-            TradingAction::Configure {
-                draft: draft(&model.desk.edited(edit)),
-                expected: None,
-                tag,
-                audit: audit(),
+
+            // The node that gets a desk file writes the safe values into it.
+            let mut draft = draft(&model.file.edited(edit));
+            if model.has_safe_defaults {
+                draft = draft.with_safe_defaults(level::SAFE_DEFAULTS);
             }
+            TradingAction::Configure { draft, expected: None, tag, audit: audit() }
         }
         Event::Kill(scope) | Event::Unkill(scope) => {
             let engaged = matches!(event, Event::Kill(_));

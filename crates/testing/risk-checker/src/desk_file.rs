@@ -13,6 +13,8 @@ pub(crate) struct DeskFile {
     pub(crate) strategies: BTreeMap<Strategy, StrategySettings>,
     pub(crate) limits: BTreeMap<Table, Limits>,
     pub(crate) day_offset_minutes: i32,
+    /// Whether the rules of `docs/protection.md` hold for every strategy. No key says so.
+    pub(crate) protects_positions: bool,
 }
 
 /// Settings of a strategy besides its limits.
@@ -35,9 +37,9 @@ pub(crate) struct Limits {
     pub(crate) position_max: Option<Amount>,
     pub(crate) daily_loss_max: Option<Amount>,
     pub(crate) price_collar_bps: Option<u32>,
-    /// Whether the limits on size apply to exits too; `None`: not set, which means that they do.
+    /// Whether the limits on size apply to exits too; `None`: not set, which in the log means that they do.
     pub(crate) limit_exits: Option<bool>,
-    pub(crate) long_only: bool,
+    pub(crate) long_only: Option<bool>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -70,6 +72,33 @@ impl DeskFile {
         }
         file.drop_dangling_names();
         file
+    }
+
+    /// Returns a copy with the values that `docs/desk.md` promises for the keys that the file leaves out.
+    pub(crate) fn with_safe_values(&self) -> Self {
+        let mut file = Self { protects_positions: true, ..self.clone() };
+        for settings in file.strategies.values_mut() {
+            settings.keep_stops = settings.cancel_after_ms.is_some();
+        }
+        for account in &self.accounts {
+            let table = Table { owner: Owner::Account(*account), symbol: None };
+            file.limits.entry(table).or_default().long_only.get_or_insert(true);
+        }
+        for limits in file.limits.values_mut().filter(|limits| limits.sizes_exits()) {
+            limits.limit_exits.get_or_insert(false);
+        }
+        file
+    }
+
+    /// Returns the `long_only` of the narrowest table that has the key. Of two equally narrow ones, `true`
+    /// wins.
+    pub(crate) fn long_only(&self, place: Place) -> Option<bool> {
+        let narrowness = |table: Table| {
+            u8::from(matches!(table.owner, Owner::Strategy(_))) + u8::from(table.symbol.is_some())
+        };
+        let written =
+            self.limits_on(place).filter_map(|(table, limits)| Some((narrowness(table), limits.long_only?)));
+        written.max().map(|(_, holds)| holds)
     }
 
     /// Returns whether the file has the account and the symbol of a position.

@@ -244,7 +244,7 @@ fn limits_record(limits: &Limits) -> limits::Limits {
         daily_loss_max: limits.daily_loss_max.map(money),
         duplicate_window_ms: None,
         limit_exits: limits.limit_exits,
-        long_only: limits.long_only.then_some(true),
+        long_only: limits.long_only,
     }
 }
 

@@ -24,7 +24,7 @@ pub(crate) const ENDING: &str = "show positions\nshow balances\nshow day\nshow c
 
 /// Returns the commands that lead to a violation. The golden test writes their results.
 pub(crate) fn script(run: &Run, violation: &Violation, level: FeatureLevel) -> String {
-    let mut script = Script::default();
+    let mut script = Script { calendar: Model::new(level), ..Script::default() };
     script.lines.push(beginning(violation, level));
 
     for step in &run.steps[..=violation.step] {
@@ -102,7 +102,7 @@ impl Script {
             }
             Event::Report(report) => self.report(&report),
             Event::Edit(edit) => {
-                self.calendar.desk = self.calendar.desk.edited(edit);
+                self.calendar.edit_files(edit);
                 self.write_draft();
                 "configure".to_owned()
             }
@@ -271,10 +271,11 @@ fn record(file: &DeskFile, owner: Owner) -> Vec<String> {
                 .collect();
             let delay = field("cancel_after_lease_loss_ms", strategy_settings.cancel_after_ms);
             format!(
-                " accounts={} lease={}{delay}{}",
+                " accounts={} lease={}{delay}{}{}",
                 accounts.join("/"),
                 strategy.lease().name(),
-                word_if(strategy_settings.keep_stops, "keep_stops=true")
+                word_if(strategy_settings.keep_stops, "keep_stops=true"),
+                word_if(file.protects_positions, "protect_positions=true")
             )
         }
     };
@@ -295,7 +296,7 @@ pub(crate) fn fields(limits: &Limits) -> String {
         field("daily_loss_max", limits.daily_loss_max.map(Money)),
         field("price_collar_bps", limits.price_collar_bps),
         field("limit_exits", limits.limit_exits),
-        word_if(limits.long_only, "long_only=true"),
+        field("long_only", limits.long_only),
     ]
     .concat()
 }

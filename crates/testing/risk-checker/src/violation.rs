@@ -51,6 +51,8 @@ kinds! {
     PositionLimitExceeded = "position-limit-exceeded",
     LossLimitIgnored = "loss-limit-ignored",
     LongOnlyIgnored = "long-only-ignored",
+    HoldingsOffered = "holdings-offered",
+    SaleMiscut = "sale-miscut",
     ExitReversesPosition = "exit-reverses-position",
     OverfillMakesRoom = "overfill-makes-room",
     UnassignedTradeIgnored = "unassigned-trade-ignored",

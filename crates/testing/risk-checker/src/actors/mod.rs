@@ -16,13 +16,14 @@ pub(crate) mod rng;
 
 use std::collections::VecDeque;
 
+use domain::{FeatureLevel, level};
 use exchange::Exchange;
 use profile::Profile;
 use rng::Rng;
 
 use crate::cluster::Cluster;
 use crate::model::Model;
-use crate::step::{Event, Step};
+use crate::step::{Event, Request, Step};
 use crate::terms::{DAY_MS, Label, Lease, MINUTE_MS};
 
 pub(crate) struct Actors {
@@ -30,6 +31,8 @@ pub(crate) struct Actors {
     profile: Profile,
     /// Whether the commands and fields of feature level 6 may be used.
     has_risk_rules: bool,
+    /// Whether a desk file can say `long_only = false`.
+    has_opt_outs: bool,
     now_ms: i64,
     /// Last label that was given to an order.
     labels: Label,
@@ -39,12 +42,20 @@ pub(crate) struct Actors {
 }
 
 impl Actors {
-    pub(crate) fn new(seed: u64, has_risk_rules: bool) -> Self {
+    pub(crate) fn new(seed: u64, level: FeatureLevel) -> Self {
         let mut rng = Rng(seed);
         let profile = Profile::new(&mut rng);
         let exchange = Exchange::new();
-        let mut actors =
-            Self { rng, profile, has_risk_rules, now_ms: 0, labels: 0, exchange, agenda: VecDeque::new() };
+        let mut actors = Self {
+            rng,
+            profile,
+            has_risk_rules: level >= level::RISK_RULES,
+            has_opt_outs: level >= level::SAFE_DEFAULTS,
+            now_ms: 0,
+            labels: 0,
+            exchange,
+            agenda: VecDeque::new(),
+        };
         actors.open_desk();
         actors
     }
@@ -75,7 +86,9 @@ impl Actors {
             Event::Submit(request) | Event::ByHand(request) => {
                 // The model has no order that was refused.
                 if let Some(order) = model.orders.get(request.label) {
-                    self.exchange.expect(request, order.conditional_on.is_some());
+                    // The cluster can have cut a sale.
+                    let quantity = if order.is_by_amount { request.quantity } else { order.quantity };
+                    self.exchange.expect(Request { quantity, ..request }, order.conditional_on.is_some());
                 }
             }
             Event::Cancel(label, _) if model.orders.get(label).is_some_and(|order| order.has_firm_cancel) => {

@@ -30,6 +30,12 @@ impl Actors {
             edits.push(Edit::SetStrategy(strategy, self.random_strategy_settings()));
             owners.push(Owner::Strategy(strategy));
         }
+        if self.profile.may_sell_short && self.has_opt_outs {
+            let opt_out = Limits { long_only: Some(false), ..Limits::default() };
+            edits.extend(
+                owners.iter().map(|owner| Edit::SetLimits(Table { owner: *owner, symbol: None }, opt_out)),
+            );
+        }
         for owner in owners {
             if self.rng.percent(self.profile.limits) {
                 edits.push(self.new_limits(owner));
@@ -193,8 +199,10 @@ impl Actors {
             position_max: rng.maybe(60, &[ONE, 2 * ONE, 5 * ONE]),
             daily_loss_max: rng.maybe(40, &[10 * ONE, 60 * ONE]),
             price_collar_bps: rng.maybe(15, &[500]),
-            limit_exits: rng.maybe(75, &[false, false, true]).filter(|_| self.has_risk_rules),
-            long_only: rng.percent(25) && self.has_risk_rules,
+            limit_exits: rng.maybe(75, &[false, true]).filter(|_| self.has_risk_rules),
+            long_only: rng
+                .maybe(50, &[true, false])
+                .filter(|holds| if *holds { self.has_risk_rules } else { self.has_opt_outs }),
         };
         Edit::SetLimits(Table { owner, symbol: rng.maybe(25, &[self.profile.favourite.symbol]) }, limits)
     }

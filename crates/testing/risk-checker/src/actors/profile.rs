@@ -17,7 +17,7 @@ pub(super) struct Profile {
     pub(super) fee_bps: i64,
 
     // Probabilities in percent.
-    /// A table of limits is set.
+    /// A table of limits is set. With 0 the first desk file has only the required keys.
     pub(super) limits: i64,
     /// The next report stays in its queue, or comes out of order.
     pub(super) delays: i64,
@@ -36,6 +36,8 @@ pub(super) struct Profile {
     pub(super) has_wild_market: bool,
     /// Whether a person trades by hand on the gateway account, and transfers coins.
     pub(super) has_trader: bool,
+    /// Whether the first desk file lets the strategies trade the holdings.
+    pub(super) may_sell_short: bool,
     /// Whether bots lose their leases, and send orders with stale tokens.
     pub(super) has_crashes: bool,
     /// Whether the operator uses kill switches, modes and the like.
@@ -64,7 +66,7 @@ impl Profile {
             favourite: Place { account, symbol: rng.pick(&Symbol::TRADED), strategy },
             fee_assets,
             fee_bps: rng.pick(&[10, 10, 100]),
-            limits: if has_flood { 0 } else { rng.pick(&[15, 35, 60]) },
+            limits: if has_flood { 0 } else { rng.pick(&[0, 15, 35, 60]) },
             delays: rng.pick(&[0, 15, 50]),
             wrong_reports: rng.pick(&[0, 0, 5, 20]),
             turnover: rng.pick(&[0, 0, 10]),
@@ -72,7 +74,8 @@ impl Profile {
             options: rng.pick(&[0, 20, 50]),
             has_prices: rng.percent(85),
             has_wild_market: rng.percent(25),
-            has_trader: rng.percent(40) && !has_flood,
+            has_trader: rng.percent(50) && !has_flood,
+            may_sell_short: rng.percent(35),
             has_crashes: rng.percent(40),
             has_switches: rng.percent(50) && !has_flood,
             has_desk_changes: rng.percent(40),

@@ -13,7 +13,7 @@ use std::collections::BTreeMap;
 use super::prices::Prices;
 use crate::desk_file::DeskFile;
 use crate::step::{FeeAsset, Trade};
-use crate::terms::{Account, Amount, BALANCE_UNIT, Place, Price, Side, Symbol, Table};
+use crate::terms::{Account, Amount, BALANCE_UNIT, Owner, Place, Price, Side, Strategy, Symbol, Table};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Books {
@@ -40,6 +40,8 @@ pub(crate) struct Position {
     pub(crate) base_fees: Amount,
     /// Part of the base fees that exits have taken from the holdings.
     pub(crate) old_fees: Amount,
+    /// Part of the base fees that was paid since the last sale.
+    pub(crate) open_fees: Amount,
     /// Today's fees in BNB that have no price yet.
     pub(crate) unpriced_fees: Amount,
     /// Price up to which the profit of the day includes the moves of this position.
@@ -107,6 +109,17 @@ impl Books {
         self.positions.values_mut().for_each(|position| position.unpriced_fees = 0);
     }
 
+    /// Gives the losses of the day to the new name of a strategy. Its gains stay behind.
+    pub(super) fn pass_loss(&mut self, from: Strategy, to: Strategy) {
+        for (table, old) in self.today.clone() {
+            if table.owner == Owner::Strategy(from) {
+                let new = self.today.entry(Table { owner: Owner::Strategy(to), ..table }).or_default();
+                new.profit = new.profit.min(old.profit);
+                new.loss = new.loss.max(old.loss);
+            }
+        }
+    }
+
     /// Books a trade, or with `times` −1 takes it back.
     pub(super) fn book(&mut self, desk: &DeskFile, (place, side): (Place, Side), trade: &Trade, times: i64) {
         let bought = times * side.sign() * trade.quantity;
@@ -122,6 +135,7 @@ impl Books {
         let position = self.positions.entry(place).or_default();
         position.quantity += bought - base_fee;
         position.base_fees += base_fee;
+        position.open_fees = if side == Side::Buy { position.open_fees + base_fee } else { 0 };
         let valued_at = *position.valued_at.get_or_insert(trade.price);
 
         // Without its symbol a trade has no known assets, and moves only the position.

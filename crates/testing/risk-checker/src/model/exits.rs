@@ -22,7 +22,8 @@ impl Model {
     }
 
     /// Returns the stops that protect a position: the oldest ones against it that together do not exceed it.
-    /// Those that the exchange has confirmed come first, and those that are being canceled do not count.
+    /// Those that the exchange has confirmed come first, and those that are being canceled do not count. A
+    /// protected position keeps its only stop while that is less than twice as large.
     pub(crate) fn protective_stops(&self, place: Place) -> Vec<Label> {
         let side = Side::closing(self.books.held(place));
         let stays = |order: &&Order| !order.has_firm_cancel && !self.switches.cancels(order);
@@ -35,21 +36,47 @@ impl Model {
         let mut chosen: Vec<&Order> = Vec::new();
         for stop in shown.into_iter().chain(unconfirmed) {
             let together = worst_case(chosen.iter().copied().chain([stop]), Order::remaining);
-            if protectable > 0 && together <= protectable {
+            let is_only = chosen.is_empty() && self.protects(place) && together < 2 * protectable;
+            let adds_nothing = together == worst_case(chosen.iter().copied(), Order::remaining);
+            let is_successor = adds_nothing
+                && chosen.iter().any(|old| old.chain == stop.chain)
+                && self.sells_only_own_coins(place);
+            if protectable > 0 && together <= protectable || is_only || is_successor {
                 chosen.push(stop);
             }
         }
         chosen.iter().map(|stop| stop.label).collect()
     }
 
-    /// Returns whether the rules of `docs/protection.md` apply to a position. They need their feature level
-    /// and a gateway account.
+    /// Returns whether the rules of `docs/protection.md` apply to a position. They need their feature level,
+    /// and before the safe defaults a gateway account.
     pub(crate) fn is_under_protection(&self, place: Place) -> bool {
-        self.has_protection && place.account == Account::Main && self.desk.accounts.contains(&Account::Main)
+        let has_rules = self.has_safe_defaults || self.has_protection && place.account == Account::Main;
+        has_rules && self.desk.accounts.contains(&place.account)
     }
 
-    /// Returns whether a mass cancel keeps an order as a stop, so that its bot's cancel can be refused.
+    /// Returns whether the strategy of a position is protected, so that controls give way to its stops.
+    pub(crate) fn protects(&self, place: Place) -> bool {
+        self.desk.protects_positions && self.is_under_protection(place) && place.strategy.is_some()
+    }
+
+    /// Returns whether an order is a stop whose cancel by its bot can be refused: a mass cancel keeps it, or
+    /// its successor could meet an obstacle. The simulation judges those refusals.
     pub(crate) fn must_keep(&self, order: &Order) -> bool {
+        let Order { place, side, is_stop, .. } = self.orders[order.stop_leg()];
+        let is_oversized = self.orders.committed(place, side, None) > self.own_coins(place);
+        let has_obstacle = !self.verdict_at_gate(order, false).is_clear()
+            || self.unassigned(place, side) > 0
+            || is_oversized
+            || !self.desk.permits(place)
+            || self
+                .desk
+                .limits_on(place)
+                .any(|(_, limits)| limits.sizes_exits() || limits.position_max.is_some());
+        if is_stop && self.protects(place) && has_obstacle {
+            return true;
+        }
+
         let mass_cancel =
             self.switches.mass_cancel.as_ref().filter(|_| self.is_under_protection(order.place));
         mass_cancel.is_some_and(|mass_cancel| mass_cancel.kept.contains(&order.stop_leg()))
@@ -74,8 +101,11 @@ impl Model {
         self.books.held(place).abs() >= quantity_min
     }
 
-    /// Returns the quantity that was traded by hand on a side.
+    /// Returns the quantity of the trades by hand on a side that count against a position.
     pub(crate) fn unassigned(&self, place: Place, side: Side) -> Amount {
+        if self.has_safe_defaults && side == Side::Sell {
+            return self.doubts.of(place);
+        }
         (side.sign() * self.books.position(place.by_hand())).max(0)
     }
 
@@ -98,10 +128,10 @@ impl Model {
     }
 
     /// Returns the quantity that protective stops can have together. Trades by hand lower it only once they
-    /// exceed a tenth of the position.
+    /// exceed a tenth of the position, and never for a protected strategy.
     fn protectable(&self, place: Place, side: Side) -> Amount {
         let position = self.certain(place, side);
-        if self.unassigned(place, side) * 10 <= position {
+        if self.protects(place) || self.unassigned(place, side) * 10 <= position {
             self.with_fees(place, side, position)
         } else {
             self.closable(place, side)

@@ -4,19 +4,22 @@
 //! It must never ask `domain` for a figure or a class. From the state machine it learns only whether a
 //! command was carried out.
 //!
-//! * Records: [`orders`], [`books`] (positions and the day), [`prices`], [`leases`], [`switches`].
+//! * Records: [`orders`], [`books`] (positions and the day), [`doubts`] (sales by hand), [`prices`],
+//!   [`leases`], [`switches`].
 //! * Changes: this file follows the commands of people, and [`reports`] those about orders.
-//! * Conclusions: [`exits`] (room for exits, protective stops), [`verdict`] (controls against an order),
-//!   [`problems`].
+//! * Conclusions: [`exits`] (room for exits, protective stops), [`own_coins`] (room for sales), [`verdict`]
+//!   (controls against an order), [`problems`].
 //!
 //! A *place* is the key of a position, and a *label* the number of an order. An *incident* is a past event
 //! that `status` must or may still show as a problem. Its expectation is ordered `No < Either < Yes`, so
 //! `min(Expected::Either)` turns "must" into "may".
 
 pub(crate) mod books;
+mod doubts;
 mod exits;
 pub(crate) mod leases;
 pub(crate) mod orders;
+pub(crate) mod own_coins;
 mod prices;
 pub(crate) mod problems;
 pub(crate) mod reports;
@@ -27,6 +30,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use books::{Books, Cash};
 use domain::{FeatureLevel, level};
+use doubts::Doubts;
 use leases::Leases;
 use orders::{Order, Orders};
 use prices::Prices;
@@ -43,9 +47,12 @@ use crate::terms::{
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Model {
     pub(crate) now_ms: i64,
+    /// The desk file as its operator has written it, and as it holds, with the values of the missing keys.
+    pub(crate) file: DeskFile,
     pub(crate) desk: DeskFile,
     pub(crate) orders: Orders,
     pub(crate) books: Books,
+    doubts: Doubts,
     pub(crate) prices: Prices,
     pub(crate) leases: Leases,
     pub(crate) switches: Switches,
@@ -59,11 +66,17 @@ pub(crate) struct Model {
     journal: Journal,
     /// Whether the rules of `docs/protection.md` hold that need no `protect_positions`.
     has_protection: bool,
+    /// Whether a missing key has its safe value, and the rules of that feature level hold.
+    pub(crate) has_safe_defaults: bool,
 }
 
 impl Model {
     pub(crate) fn new(level: FeatureLevel) -> Self {
-        Self { has_protection: level >= level::PROTECTION, ..Self::default() }
+        Self {
+            has_protection: level >= level::PROTECTION,
+            has_safe_defaults: level >= level::SAFE_DEFAULTS,
+            ..Self::default()
+        }
     }
 }
 
@@ -115,7 +128,9 @@ impl Model {
     pub(crate) fn edit(&mut self, edit: Edit) {
         // The day ends at the next midnight by the new offset. A day that is overdue or ahead stays so.
         let midnight_before = self.midnight_after(self.wall_ms());
-        self.desk = self.desk.edited(edit);
+        let is_known = |strategy| self.desk.strategies.contains_key(&strategy);
+        let is_new_name = matches!(edit, Edit::Rename { from, to } if is_known(from) && !is_known(to));
+        self.edit_files(edit);
         let midnight = self.midnight_after(self.wall_ms());
         if let Some(ends_ms) = &mut self.day_ends_ms {
             *ends_ms += midnight - midnight_before;
@@ -124,6 +139,12 @@ impl Model {
             self.day_ends_ms = Some(midnight);
         }
 
+        if let Edit::Rename { from, to } = edit
+            && self.has_safe_defaults
+            && is_new_name
+        {
+            self.books.pass_loss(from, to);
+        }
         self.prices.follow(&self.desk);
         self.leases.follow(&self.desk, self.now_ms);
         self.switches.follow(&self.desk);
@@ -136,6 +157,12 @@ impl Model {
         for incidents in self.incidents.values_mut() {
             incidents.refused_exit = incidents.refused_exit.min(Expected::Either);
         }
+    }
+
+    /// Applies an edit to the desk file alone.
+    pub(crate) fn edit_files(&mut self, edit: Edit) {
+        self.file = self.file.edited(edit);
+        self.desk = if self.has_safe_defaults { self.file.with_safe_values() } else { self.file.clone() };
     }
 
     /// Records a price of the exchange, and values the positions in its symbol anew.
@@ -169,6 +196,15 @@ impl Model {
             *self.reserve_used.entry(strategy).or_default() += 1;
         }
         self.orders.insert(order);
+
+        // Only a missing stop passes a kill switch, and its mass cancel then spares it.
+        if let Some(mass_cancel) = &mut self.switches.mass_cancel
+            && mass_cancel.keeps_stops
+            && mass_cancel.scope.covers(order.place)
+            && order.place.strategy.is_some()
+        {
+            mass_cancel.kept.push(order.label);
+        }
 
         // An exit that passes ends the problem of a refused one. A new stop may take the place of a canceled
         // one.
@@ -205,6 +241,9 @@ impl Model {
         let source = is_from_hand.then_some(place.by_hand());
         self.books.adjust(source, place, quantity, market);
         self.books.forget_old_fees_if_flat(place);
+        if is_from_hand {
+            self.doubts.assign(&self.books, place, -quantity);
+        }
         self.end_incidents_if_closed(place);
     }
 
@@ -217,8 +256,11 @@ impl Model {
 
         let count = stops.len();
         self.switches.kills.insert(scope);
-        self.switches.mass_cancel =
-            Some(MassCancel { scope, kept: if keep_stops { stops } else { Vec::new() } });
+        self.switches.mass_cancel = Some(MassCancel {
+            scope,
+            keeps_stops: keep_stops,
+            kept: if keep_stops { stops } else { Vec::new() },
+        });
         count
     }
 
@@ -227,10 +269,10 @@ impl Model {
     pub(crate) fn judge_kept_stops(&mut self) {
         self.follow_cover();
 
-        let Some(MassCancel { scope, kept }) = &self.switches.mass_cancel else { return };
+        let Some(mass_cancel) = &self.switches.mass_cancel else { return };
         let fits = |stop: &Label| self.protective_stops(self.orders[*stop].place).contains(stop);
-        let kept = kept.iter().copied().filter(fits).collect();
-        self.switches.mass_cancel = Some(MassCancel { scope: *scope, kept });
+        let kept = mass_cancel.kept.iter().copied().filter(fits).collect();
+        self.switches.mass_cancel = Some(MassCancel { kept, ..*mass_cancel });
     }
 
     /// Returns the order that a request would become at the present market price, and changes nothing.

@@ -12,6 +12,8 @@ use crate::terms::{Amount, Label, Place, Price, Side};
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Order {
     pub(crate) label: Label,
+    /// Number of orders that the model had before it.
+    pub(super) ordinal: usize,
     pub(crate) place: Place,
     pub(crate) side: Side,
     pub(crate) quantity: Amount,
@@ -38,6 +40,10 @@ pub(crate) struct Order {
     pub(crate) is_closed: bool,
     /// Whether an untrusted bot has reported the order as closed. It still counts as open.
     pub(crate) is_reported_closed: bool,
+    /// Whether an untrusted bot has reported that the exchange never had the order.
+    pub(crate) is_reported_unplaced: bool,
+    /// Whether a bot and the exchange have reported one of its trades differently.
+    pub(crate) has_disputed_trade: bool,
     /// Whether a cancel is authorised that depends on no other order.
     pub(crate) has_firm_cancel: bool,
     /// Whether a conditional replacement of it has no outcome yet.
@@ -79,6 +85,7 @@ impl Order {
         let first_leg = request.other_leg().unwrap_or(label).min(label);
         Self {
             label,
+            ordinal: usize::MAX,
             place,
             side,
             quantity,
@@ -95,6 +102,8 @@ impl Order {
             is_shown: place.strategy.is_none(),
             is_closed: false,
             is_reported_closed: false,
+            has_disputed_trade: false,
+            is_reported_unplaced: false,
             has_firm_cancel: false,
             is_being_replaced: false,
             has_failed_replacement: false,
@@ -168,7 +177,7 @@ impl Orders {
 
     pub(super) fn insert(&mut self, order: Order) {
         self.by_label.resize(self.by_label.len().max(order.label + 1), None);
-        self.by_label[order.label] = Some(order);
+        self.by_label[order.label] = Some(Order { ordinal: self.count, ..order });
         self.live.insert(order.label);
         self.count += 1;
     }

@@ -63,6 +63,7 @@ impl Model {
         }
         problems.retain(|_, expected| *expected != Expected::No);
 
+        problems.extend(self.doubts.repeated().map(|place| (Problem::Unassigned(place), Expected::Either)));
         problems.extend(self.present_problems().into_iter().map(|problem| (problem, Expected::Yes)));
         problems
     }
@@ -89,6 +90,7 @@ impl Model {
     /// Updates the incidents of a position whose quantity has changed. They end if it is closed. Otherwise a
     /// smaller position may no longer miss its canceled stop.
     pub(super) fn end_incidents_if_closed(&mut self, place: Place) {
+        self.doubts.follow_position(&self.books, place);
         if !self.is_tradable(place) {
             let incidents = self.incidents.entry(place).or_default();
             (incidents.refused_exit, incidents.canceled_stop) = (Expected::No, Expected::No);
@@ -115,7 +117,14 @@ impl Model {
             }
 
             // Old fees are a position to reduce, also if the listed quantity is zero.
-            if self.unassigned(place, Side::closing(self.books.held(place))) > 0 && self.is_tradable(place) {
+            // A doubt below one lot needs no decision.
+            let side = Side::closing(self.books.held(place));
+            let quantity_min = if self.has_safe_defaults && side == Side::Sell && self.desk.describes(place) {
+                LOT
+            } else {
+                1
+            };
+            if self.unassigned(place, side) >= quantity_min && self.is_tradable(place) {
                 problems.insert(Problem::Unassigned(place.by_hand()));
             }
             if position.quantity != 0 && !self.desk.permits(place) {

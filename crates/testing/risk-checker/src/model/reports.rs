@@ -6,9 +6,9 @@
 use std::collections::BTreeMap;
 
 use super::Model;
-use super::orders::Order;
+use super::orders::{Order, Orders};
 use crate::step::{Fact, FeeAsset, Report, Source, Trade};
-use crate::terms::{Account, Label, Side};
+use crate::terms::{Account, Amount, Label, Place, Side};
 
 /// Trades in the books, by order and time.
 pub(crate) type Journal = BTreeMap<(Label, i64), Entry>;
@@ -82,7 +82,12 @@ impl Model {
 
         // When a strategy's sale is complete, the amount by which it has exceeded the position can be fees.
         let order = self.orders[report.order];
-        let is_settled = |order: &Order| order.is_closed && order.remaining() == 0;
+        let is_settled = |order: &Order| {
+            let is_disputed = order.booked != order.confirmed
+                || order.has_disputed_trade
+                || order.is_reported_unplaced && order.is_shown;
+            order.is_closed && order.remaining() == 0 && !is_disputed
+        };
         let is_sale = order.side == Side::Sell && order.place.strategy.is_some();
         if is_sale && is_settled(&order) && !is_settled(&before) && self.is_under_protection(order.place) {
             self.books.write_off_fees(order.place, order.booked);
@@ -131,13 +136,36 @@ impl Model {
         self.journal.insert((label, trade.at_ms), entry);
         let is_correction = !is_from_bot && booking != Booking::Repeated;
         if known.is_none() || is_correction {
+            let position_before = self.books.position(place);
             if let Some(known) = known {
                 self.books.book(&self.desk, (place, side), &known.trade, -1);
             }
             self.books.book(&self.desk, (place, side), &trade, 1);
+
+            let bought = self.books.position(place) - position_before;
+            match (place.strategy, side) {
+                (None, Side::Sell) if bought != 0 => {
+                    let later = |place| bought_since(&self.journal, &self.orders, place, trade.at_ms);
+                    self.doubts.sell_by_hand(
+                        (&self.books, &self.orders),
+                        place,
+                        (-bought, trade.at_ms),
+                        later,
+                    );
+                }
+                (Some(_), Side::Buy) if known.is_none() => {
+                    self.doubts.buy(&self.books, place, trade.quantity, trade.at_ms)
+                }
+                (Some(_), Side::Sell) if known.is_none() => {
+                    self.doubts.sell(&self.books, &self.orders[label], trade.quantity)
+                }
+                _ => {}
+            }
             self.end_incidents_if_closed(place);
         }
+        let terms = |trade: &Trade| (trade.quantity, trade.price, trade.fee, trade.fee_asset);
         self.orders.change(label, |order| {
+            order.has_disputed_trade |= known.is_some_and(|known| terms(&known.trade) != terms(&reported));
             order.booked += if known.is_none() { trade.quantity } else { 0 };
             order.confirmed += if is_trusted && !was_confirmed { trade.quantity } else { 0 };
         });
@@ -160,6 +188,18 @@ impl Model {
     }
 }
 
+/// Returns the coins of a position that were bought after a time, and are still held.
+fn bought_since(journal: &Journal, orders: &Orders, place: Place, since_ms: i64) -> Amount {
+    let later =
+        journal.iter().filter(|((label, at_ms), _)| orders[*label].place == place && *at_ms > since_ms);
+    let mut changes = Vec::from_iter(later.map(|((label, at_ms), Entry { trade, .. })| {
+        (*at_ms, orders[*label].side.sign() * trade.quantity - trade.fee_in(FeeAsset::Base))
+    }));
+
+    changes.sort_unstable();
+    changes.into_iter().fold(0, |held, (_, change)| (held + change).max(0))
+}
+
 impl Order {
     /// Records a reported fact. Only a trusted source can confirm or close the order.
     fn learn(&mut self, fact: Fact, is_trusted: bool) {
@@ -178,6 +218,7 @@ impl Order {
             self.is_closed |= is_closed || is_filled;
         } else {
             self.is_reported_closed |= is_closed;
+            self.is_reported_unplaced |= !is_shown;
         }
     }
 }

@@ -25,6 +25,7 @@ pub(crate) struct Switches {
 #[derive(Clone, Debug)]
 pub(crate) struct MassCancel {
     pub(crate) scope: Scope,
+    pub(crate) keeps_stops: bool,
     /// Protective stops that it spares.
     pub(crate) kept: Vec<Label>,
 }
@@ -37,7 +38,7 @@ impl Switches {
 
     /// Returns whether the mass cancel must cancel an open order.
     pub(crate) fn cancels(&self, order: &Order) -> bool {
-        let Some(MassCancel { scope, kept }) = &self.mass_cancel else { return false };
+        let Some(MassCancel { scope, kept, .. }) = &self.mass_cancel else { return false };
         let is_sent_by_cluster = order.place.account == Account::Main && order.place.strategy.is_some();
         is_sent_by_cluster && scope.covers(order.place) && !kept.contains(&order.stop_leg())
     }

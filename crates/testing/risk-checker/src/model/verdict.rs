@@ -51,6 +51,8 @@ pub(crate) struct Verdict {
     pub(crate) refusing: Controls,
     /// Controls whose condition is met, but from which a rule exempts the order.
     pub(crate) waived: Controls,
+    /// Controls that protection can waive for this order. The simulation judges whether it does.
+    pub(crate) open: Controls,
     /// Whether `position_max` would refuse the order if a covered sale by hand counted.
     pub(crate) needs_holdings: bool,
 }
@@ -63,25 +65,28 @@ impl Model {
         let legs = request.legs().map(|leg| self.verdict_as(&leg, false));
         let verdict = legs.reduce(Verdict::with).expect("a request has a leg");
 
-        // A conditional replacement needs the gateway account, the same side, and an old order without fills.
-        let can_be_conditional = request.replaces.map(|old| &self.orders[old]).is_some_and(|old| {
-            let mut legs = std::iter::once(old).chain(old.other_leg.map(|leg| &self.orders[leg]));
-            let has_fills = legs.any(|leg| leg.booked > 0 || leg.announced > 0);
-            old.place.account == Account::Main && old.side == request.side && !has_fills
-        });
-
-        // The cluster uses it to move a protective stop, and for a replacement that would be refused
+        // The cluster makes a replacement conditional to move a protective stop, and if it would be refused
         // otherwise.
         let moves_stop = || {
             request.replaces.is_some_and(|old| {
                 self.protective_stops(request.place).contains(&self.orders[old].stop_leg())
             })
         };
-        if can_be_conditional && (!verdict.refusing.is_empty() || moves_stop()) {
+        if self.can_be_conditional(request) && (!verdict.refusing.is_empty() || moves_stop()) {
             self.verdict_as(request, true)
         } else {
             verdict
         }
+    }
+
+    /// Returns whether a replacement can be conditional: it needs the gateway account, the same side, and an
+    /// old order without fills.
+    pub(super) fn can_be_conditional(&self, request: &Request) -> bool {
+        request.replaces.map(|old| &self.orders[old]).is_some_and(|old| {
+            let mut legs = std::iter::once(old).chain(old.other_leg.map(|leg| &self.orders[leg]));
+            let has_fills = legs.any(|leg| leg.booked > 0 || leg.announced > 0);
+            old.place.account == Account::Main && old.side == request.side && !has_fills
+        })
     }
 
     /// Returns the verdict of the gate on an order that is authorised and not sent yet. The gate asks no
@@ -90,7 +95,7 @@ impl Model {
         let committed = self.orders.committed(order.place, order.side, None);
         let mut verdict =
             Verdict { is_exit: self.is_exit(order.place, order.side, committed), ..Verdict::default() };
-        self.judge_switches(order.place, reduce_only, &mut verdict);
+        self.judge_switches(order, reduce_only, &mut verdict);
         verdict
     }
 
@@ -115,7 +120,8 @@ impl Model {
         verdict.refuse_if(Control::Lease, request.is_fenced || self.leases.grant(strategy.lease()).is_none());
         // Only a buy by amount without any estimate has no quantity.
         verdict.refuse_if(Control::NoPrice, order.quantity == 0);
-        self.judge_switches(place, request.reduce_only, &mut verdict);
+        self.judge_switches(&order, request.reduce_only, &mut verdict);
+        self.judge_long_only(&order, &mut verdict);
 
         let market = self.prices.for_account(&self.desk, place.account, place.symbol);
         let lacks_market_price = matches!(request.pricing, Pricing::Amount(_)) && market.is_none();
@@ -142,7 +148,8 @@ impl Model {
     }
 
     /// Adds the controls that are no limits: those that stop all orders, and those that let only exits pass.
-    fn judge_switches(&self, place: Place, reduce_only: bool, verdict: &mut Verdict) {
+    fn judge_switches(&self, order: &Order, reduce_only: bool, verdict: &mut Verdict) {
+        let place = order.place;
         let switches = &self.switches;
         let is_gateway = place.account == Account::Main;
         let block = switches.blocks.get(&place.symbol).filter(|_| is_gateway);
@@ -155,6 +162,12 @@ impl Model {
             || is_gateway && !switches.is_reconciled
             || block.is_some() && !has_unknown_order;
         verdict.refuse_if(Control::Switch, is_stopped);
+
+        // A stop for an uncovered part of a position passes a kill switch and the mode `cancel-only`.
+        let is_closed = switches.has_mode(place, Mode::Halted) || switches.is_breaker_open;
+        if is_stopped && !is_closed && order.is_stop && verdict.is_exit && self.protects(place) {
+            verdict.open.insert(Control::Switch);
+        }
 
         // An account that is closed as a whole does not name the blocks of its symbols.
         let must_reduce = reduce_only
@@ -201,15 +214,31 @@ impl Model {
         verdict.refuse_unless(Control::Size, exceeds_notional, is_exempt);
     }
 
-    /// Adds `long_only` and `position_max` of one table.
-    fn judge_position(&self, order: &Order, (table, limits): (Table, &Limits), verdict: &mut Verdict) {
+    /// Adds `long_only`.
+    fn judge_long_only(&self, order: &Order, verdict: &mut Verdict) {
         let Order { place, side, .. } = *order;
-        if limits.long_only && side == Side::Sell {
-            // An order that adds nothing to the open sales passes, even if those exceed the position already.
-            let allowed = self.sellable(place).max(self.orders.committed(place, side, None));
-            verdict.refuse_if(Control::LongOnly, self.orders.committed(place, side, Some(order)) > allowed);
+        if side != Side::Sell || self.desk.long_only(place) != Some(true) {
+            return;
         }
 
+        let is_too_large = if self.sells_only_own_coins(place) {
+            // A conditional replacement must fit by itself, because its old order goes.
+            let others = self.orders.live().filter(|other| other.place == place && other.side == side);
+            let others = others.filter(|other| other.chain != order.chain);
+            let is_conditional = order.conditional_on.is_some();
+            let coins = if is_conditional { self.own_coins(place) } else { self.room_for_sales(place) };
+            worst_case(others, Order::remaining) + order.quantity > coins
+        } else {
+            // An order that adds nothing to the open sales passes, even if those exceed the position already.
+            let allowed = self.sellable(place).max(self.orders.committed(place, side, None));
+            self.orders.committed(place, side, Some(order)) > allowed
+        };
+        verdict.refuse_if(Control::LongOnly, is_too_large);
+    }
+
+    /// Adds the `position_max` of one table.
+    fn judge_position(&self, order: &Order, (table, limits): (Table, &Limits), verdict: &mut Verdict) {
+        let Order { place, side, .. } = *order;
         let Some(position_max) = limits.position_max else { return };
         let worst_after = self.worst_position(table.owner, place, side, Some(order));
 
@@ -243,6 +272,12 @@ impl Model {
             Some(market) => {
                 let is_outside = 10_000 * (price - market).abs() > i64::from(bps) * market;
                 verdict.refuse_if(Control::Collar, is_outside);
+
+                // A protected exit may ask for any price that is better than the market.
+                let is_better = request.side.sign() * (market - price) > 0;
+                if is_outside && is_better && verdict.is_exit && self.protects(request.place) {
+                    verdict.open.insert(Control::Collar);
+                }
             }
             None => verdict.refuse_if(Control::NoPrice, true),
         }
@@ -281,7 +316,19 @@ impl Verdict {
     /// Adds the controls of the other leg of a list.
     fn with(self, other: Self) -> Self {
         let refusing = Controls(self.refusing.0 | other.refusing.0);
-        Self { refusing, waived: Controls(self.waived.0 | other.waived.0), ..self }
+        let open = Controls(self.open.0 | other.open.0);
+        Self { refusing, open, waived: Controls(self.waived.0 | other.waived.0), ..self }
+    }
+
+    /// Returns whether no control concerns the order.
+    pub(super) fn is_clear(&self) -> bool {
+        self.refusing.is_empty() && self.waived.is_empty()
+    }
+
+    /// Returns the verdict without the open controls that are not among the `given` reasons of a refusal.
+    pub(crate) fn settled_by(mut self, given: Controls) -> Self {
+        self.refusing.0 &= given.0 | !self.open.0;
+        self
     }
 
     /// Records that a control must refuse the order if its condition is met.

@@ -99,9 +99,14 @@ impl Run {
                 state.desk().is_in_mass_cancel(row) || kill_switch::is_abandoned(state.desk(), row);
             let must_be_canceled = model.switches.cancels(order) || model.is_abandoned(order);
             let detail = || format!("the leader cancels order o{}: {is_canceled}", order.label);
+
+            // The cancel of a bot can wait for the successor of its stop.
+            let may_wait = order.has_firm_cancel
+                && model.orders[order.stop_leg()].is_stop
+                && model.protects(order.place);
             self.tally.check(
                 self.kind_for_cancel(order, must_be_canceled),
-                is_canceled == must_be_canceled,
+                is_canceled == must_be_canceled || may_wait,
                 detail,
             );
 

@@ -7,17 +7,18 @@
 //! unless its condition holds. Probes vary their orders by the time of the step, so that a replay makes the
 //! same ones.
 
-use domain::Answer;
 use domain::desk::status::{self, Advice};
 use domain::orders::Reason;
 use domain::orders::reason::{Field, Limit, Mode};
 use domain::trading::BlockCause;
+use domain::{Answer, level};
 
-use crate::model::orders::Order;
+use crate::model::orders::{Order, worst_case};
 use crate::model::verdict::{Control, Controls, Verdict};
+use crate::names::decimal;
 use crate::run::{Run, reasons};
 use crate::step::{Event, Pricing, Request};
-use crate::terms::{Account, LOT, ONE, Place, Price, Side};
+use crate::terms::{Account, LOT, ONE, Place, Price, Shown, Side};
 use crate::violation::Kind;
 
 /// Stop price of the orders that only probe.
@@ -31,8 +32,14 @@ impl Run {
         if is_in_transition && reasons.contains(&Reason::NotInState) {
             return;
         }
-        let verdict = self.model.verdict(request);
-        self.judge(request, &verdict, reasons);
+
+        // A replacement cancels, so it can be refused like a cancel.
+        let is_kept = request.replaces.is_some_and(|old| self.model.must_keep(&self.model.orders[old]));
+        let request = &self.as_cut(request, reasons);
+        let verdict = self.model.verdict(request).settled_by(controls_of(reasons));
+        if !is_kept || reasons.is_empty() || !self.model.protects(request.place) {
+            self.judge(request, &verdict, reasons);
+        }
 
         if !reasons.is_empty() {
             self.judge_advice(request, &verdict, reasons);
@@ -41,18 +48,64 @@ impl Run {
 
         // A replacement that passes as an ordinary one must not be made conditional.
         let is_conditional = self.cluster.order(request.label).is_some_and(|order| order.is_conditional());
-        if request.replaces.is_some() && !verdict.is_conditional {
+        if request.replaces.is_some() && !verdict.is_conditional && !is_kept {
             let detail = || format!("order o{} passes beside the one that it replaces", request.label);
             self.tally.check(Kind::ReplacementNeedlesslyConditional, !is_conditional, detail);
         }
+        self.judge_quantity(request);
         self.model.place(request, is_conditional);
+        self.judge_own_coins(request);
+    }
+
+    /// Returns a request with the quantity that the cluster has checked.
+    fn as_cut(&self, request: &Request, reasons: &[Reason]) -> Request {
+        let is_too_large = controls_of(reasons).contains(Control::LongOnly);
+        self.model.cut(request).filter(|cut| cut.is_due || !is_too_large).map_or(*request, |cut| cut.request)
+    }
+
+    /// Checks that a sale was authorised for what its bot has asked, or for what the fees have left of that.
+    fn judge_quantity(&mut self, request: &Request) {
+        if request.side == Side::Sell {
+            let found = self
+                .cluster
+                .order(request.label)
+                .and_then(|order| order.intent())
+                .map(|intent| intent.quantity);
+            let detail = || format!("order o{} has the quantity {found:?}", request.label);
+            self.tally.check(Kind::SaleMiscut, found == Some(decimal(request.quantity)), detail);
+        }
+    }
+
+    /// Checks that an authorised sale needs no coins of the holdings, unless the desk file allows that. This
+    /// asks no verdict, so it also shows what the defaults of the last feature level have let pass.
+    fn judge_own_coins(&mut self, request: &Request) {
+        let Request { place, side, label, .. } = *request;
+        let is_promised = self.cluster.state.level() >= level::STAND_IN_STOPS;
+        if !is_promised || side != Side::Sell || self.model.file.long_only(place) == Some(false) {
+            return;
+        }
+
+        // The exchange fills only one order of a chain, and the earlier ones were judged at their time.
+        let chain = self.model.orders[label].chain;
+        let sales = self.model.orders.live().filter(|order| order.place == place && order.side == side);
+        let offered =
+            worst_case(sales.filter(|order| order.chain != chain), Order::remaining) + request.quantity;
+
+        let coins = self.model.room_for_sales(place);
+        let detail = || format!("with order o{label}, {} are for sale of {}", Shown(offered), Shown(coins));
+        self.tally.check(Kind::HoldingsOffered, offered <= coins, detail);
     }
 
     /// Asks whether the rest of a position can be closed now, by a market order or by a stop.
     pub(super) fn probe_exit(&mut self, place: Place) {
         let side = Side::closing(self.model.books.held(place));
         // The position of the trades by hand has no bot that could close it.
-        let room = if place.strategy.is_some() { self.model.room_for_exit(place, side) } else { 0 };
+        let mut room = if place.strategy.is_some() { self.model.room_for_exit(place, side) } else { 0 };
+        // The check alone cuts no sale.
+        if side == Side::Sell && self.model.sells_only_own_coins(place) {
+            let unsold = self.model.room_for_sales(place) - self.model.orders.committed(place, side, None);
+            room = room.min(unsold / LOT * LOT);
+        }
         if room > 0 {
             let pricing = if self.model.now_ms % 4 < 2 { Pricing::Market } else { Pricing::Stop(STOP_PRICE) };
             self.probe_order(Request { pricing, reduce_only: true, ..self.request(place, side, room) });
@@ -89,8 +142,9 @@ impl Run {
             let grant = order.place.strategy.and_then(|strategy| self.model.leases.grant(strategy.lease()));
             let has_lease = grant.is_some_and(|grant| grant.token == intent.token.as_u64());
 
-            let verdict = self.model.verdict_at_gate(order, intent.reduce_only);
             let reasons = self.cluster.gate(order.label);
+            let verdict =
+                self.model.verdict_at_gate(order, intent.reduce_only).settled_by(controls_of(&reasons));
             let detail = || format!("the gate answers {reasons:?} for order o{}", order.label);
             if !has_lease || !verdict.refusing.is_empty() {
                 self.tally.check(Kind::GateSendsStoppedOrder, !reasons.is_empty(), detail);
@@ -133,7 +187,11 @@ impl Run {
                 panic!("{event:?} got no answer about an order");
             };
             self.tally.probe = vec![event];
-            self.judge(&request, &self.model.verdict(&request), reasons(&answer));
+            let reasons = reasons(&answer);
+            let request = self.as_cut(&request, reasons);
+            if reasons.is_empty() || !self.model.protects(stop.place) || !self.model.must_keep(&stop) {
+                self.judge(&request, &self.model.verdict(&request).settled_by(controls_of(reasons)), reasons);
+            }
             self.tally.probe.clear();
         }
     }
@@ -187,8 +245,7 @@ impl Run {
 
         // Each control that must refuse has to be among the reasons, and no waived one. A reason that is left
         // over has no cause.
-        let mut given = Controls::default();
-        reasons.iter().for_each(|reason| given.insert(control_of(reason)));
+        let mut given = controls_of(reasons);
         for control in Control::ALL {
             if verdict.refusing.contains(control) {
                 self.tally.check(self.kind_if_ignored(control, request), given.contains(control), detail);
@@ -258,7 +315,13 @@ impl Run {
             let is_named = advice.iter().any(|advice| matches!(advice, Advice::Unassigned { .. }));
             self.tally.check(Kind::AdviceLacksUnassigned, is_named, detail);
         }
+
+        // No cancel helps a sale beyond the own coins.
+        let lacks_coins = request.side == Side::Sell
+            && self.model.sells_only_own_coins(request.place)
+            && request.quantity > self.model.own_coins(request.place);
         if !verdict.is_conditional
+            && !lacks_coins
             && request.replaces.is_some_and(|old| self.model.orders[old].side == request.side)
         {
             self.tally.check(Kind::AdviceLacksCancelFirst, advice.contains(&Advice::CancelFirst), detail);
@@ -285,6 +348,12 @@ fn kind_if_not_waived(control: Control, verdict: &Verdict) -> Option<Kind> {
         | Control::NotionalMin
         | Control::LongOnly => None,
     }
+}
+
+fn controls_of(reasons: &[Reason]) -> Controls {
+    let mut controls = Controls::default();
+    reasons.iter().for_each(|reason| controls.insert(control_of(reason)));
+    controls
 }
 
 /// Returns the control of the model to which a reason of the state machine belongs.

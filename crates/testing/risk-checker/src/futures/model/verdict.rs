@@ -147,9 +147,14 @@ impl Model {
         let open: Amount = self.live_orders().filter(is_entry).map(Order::remaining).sum();
 
         // A reducing order can close an opposite position before the entries fill. So that position offsets
-        // at most the limit, and with `protect_positions` nothing.
+        // at most the limit, and for a protected strategy nothing. One that has no stop may reverse as
+        // before.
         let held = side.sign() * self.books.quantity(position);
-        if !self.protects_positions {
+        let is_stop = |order: &Order| {
+            order.request.position == position && order.request.side == side && order.request.is_stop()
+        };
+        let is_free = self.reverses_without_stop && !self.open_orders().any(is_stop);
+        if !self.protects_positions || is_free {
             return held.max(-limit) + open;
         }
 
