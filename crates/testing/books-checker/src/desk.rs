@@ -60,6 +60,8 @@ pub(crate) fn configuration(market: Market, symbols: &[Symbol]) -> v1::Configura
         mode: v1::AccountMode::Gateway.into(),
         window_ms: Some(2_000),
         futures: (!is_spot).then_some(futures),
+        // The bots sell at random, also coins that another has bought.
+        limits: is_spot.then(|| v1::Limits { long_only: Some(false), ..Default::default() }),
         ..Default::default()
     };
 

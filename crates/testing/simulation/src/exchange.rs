@@ -25,6 +25,9 @@ pub(crate) const FALLBACK_PORT: u16 = 7902;
 /// Order limit of an account. Only an incident reaches it.
 pub(crate) const ORDERS_PER_10_SECONDS: u32 = 1000;
 
+/// Order limit of a Spot account whose desk has no `message_rate`. A bot that runs away reaches it.
+const SCARCE_ORDERS_PER_10_SECONDS: u32 = 50;
+
 /// Maximum price move a second, in basis points: enough that the price reaches orders that rest near it.
 const PRICE_STEP: u32 = 5;
 
@@ -55,7 +58,7 @@ pub(crate) fn install(sim: &mut Sim<'_>, plan: &Plan) {
     let options = match (plan.trading, plan.futures, &plan.protection) {
         (Some(trading), ..) => with_spot(options, &trading.exchange),
         (_, Some(futures), _) => with_futures(options, &futures),
-        (.., Some(protection)) => with_protection(options, protection.market),
+        (.., Some(protection)) => with_protection(options, protection),
         (None, None, None) => return,
     };
     sim.host(HOST, move || live(options.clone()));
@@ -82,14 +85,17 @@ fn with_futures(mut options: Options, plan: &Futures) -> Options {
     options
 }
 
-fn with_protection(mut options: Options, market: Market) -> Options {
+fn with_protection(mut options: Options, plan: &Protection) -> Options {
     // Only the run moves the price, so that its bots know it.
     options.quoting = Some(Quoting { levels: 1, step: 0, interval_ms: 60_000, ..Quoting::default() });
     options.spot.symbols = protected_symbols(Market::Spot);
     options.futures.symbols = protected_symbols(Market::OneWay);
+    if plan.has_minimal_desk {
+        options.spot.allowance.orders_per_10_seconds = SCARCE_ORDERS_PER_10_SECONDS;
+    }
 
     let account = FuturesAccount {
-        hedge_mode: market == Market::Hedge,
+        hedge_mode: plan.market == Market::Hedge,
         leverage: LEVERAGE,
         margin_type: MarginType::Crossed,
     };

@@ -29,6 +29,7 @@ use crate::disk::{Directory, SyncTime};
 use crate::firewall::Firewall;
 use crate::gateway::{self, Trap};
 use crate::plan::Plan;
+use crate::plan::protection::Disturbance;
 use crate::{coverage, recording};
 
 pub(crate) const API_PORT: u16 = 7101;
@@ -40,6 +41,9 @@ const STOP_GRACE: Duration = Duration::from_secs(5);
 
 /// Timeouts of a run that lasts minutes. Heartbeats would otherwise take most of its CPU time.
 const SLOW_TIMEOUTS: Timeouts = Timeouts::from_ms(400, 1600, 3200);
+
+/// Free space below which a disk is low, in a run in which that happens. Half of it holds two segments.
+pub(crate) const RESERVE_BYTES: u64 = 16 << 20;
 
 /// Maximum number of pending operator requests at a node.
 const REQUESTS_PENDING_MAX: usize = 16;
@@ -88,6 +92,8 @@ pub(crate) enum NodeRequest {
     Change(Change),
     /// Declares these keys as elections.
     Declare(Vec<String>),
+    /// Proposes a command that no service of the node would.
+    Propose(Box<Action>),
     /// Drains the node and stops it.
     Stop,
 }
@@ -256,6 +262,10 @@ impl Node {
                     };
                     replica.propose(names.iter().map(declare).collect()).await;
                 }
+                NodeRequest::Propose(action) => {
+                    let replica = replica.clone();
+                    tokio::spawn(async move { replica.propose(vec![*action]).await });
+                }
                 NodeRequest::Restore(backup) => {
                     replica.restore(backup.restoration, backup.image, backup.digest).await?;
                 }
@@ -306,6 +316,7 @@ impl Node {
                 }
             }
         };
+        let can_run_low = plan.protection.as_ref().is_some_and(|plan| plan.has(Disturbance::DiskLow));
         Start {
             node: id,
             contact: contact(self.place),
@@ -313,7 +324,7 @@ impl Node {
             wal: WalOptions {
                 segment_bytes: 4 << 20,
                 retain_bytes: plan.retain_bytes,
-                reserve_bytes: 0,
+                reserve_bytes: if can_run_low { RESERVE_BYTES } else { 0 },
                 ..WalOptions::default()
             },
             state_store: Some(Box::new(self.directory.state.clone())),

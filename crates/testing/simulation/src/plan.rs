@@ -146,8 +146,6 @@ pub struct Futures {
     pub round_trip_ms: u32,
     /// Whether the events of a triggered order come before those of its stop.
     pub fills_before_trigger_event: bool,
-    /// Whether the strategies have `protect_positions`.
-    pub protects_positions: bool,
 }
 
 /// Trading load and the limits of its desk.
@@ -354,7 +352,6 @@ impl Futures {
             has_liquidations: random.random_ratio(2, 3),
             round_trip_ms: *[0, 20, 80, 250].choose(&mut random).expect("it is not empty"),
             fills_before_trigger_event: random.random(),
-            protects_positions: random.random_ratio(2, 3),
         })
     }
 }

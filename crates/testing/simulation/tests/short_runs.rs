@@ -23,6 +23,19 @@ fn positions_keep_their_stops_under_faults() {
     assert_eq!(code, Some(0), "{violations}");
 }
 
+/// The judge must find the harm of the defaults that feature level 9 has replaced. If a change of the
+/// simulation makes a seed miss its harm, `cargo xtask sim --protection --level 8 --seeds 200` names another.
+#[test]
+fn old_defaults_do_harm() {
+    let harms_of_seeds = [("12", &["certainly has (Fees)", "certainly has (NotBought)"][..])];
+
+    for (seed, harms) in harms_of_seeds {
+        let (code, violations) = simulate(&["--protection", "--level", "8", "--seed", seed]);
+        let missed = Vec::from_iter(harms.iter().filter(|harm| !violations.contains(**harm)));
+        assert!(code == Some(1) && missed.is_empty(), "seed {seed} lacks {missed:?}: {violations}");
+    }
+}
+
 #[test]
 fn planted_bug_is_found() {
     let (code, violations) = simulate(&["--seed", "1", "--planted", "end-not-prolonged"]);

@@ -234,7 +234,8 @@ pub(crate) enum Task {
     /// Install the program with `cargo install --git`, and flood its nodes with scripts that loop and
     /// allocate (15 minutes)
     Installed,
-    /// Write a data directory, the backup of a trading desk and a set-up folder, with which later builds must work
+    /// Write a data directory, the backup of a trading desk and a set-up folder, with which later builds must
+    /// work
     Fixture {
         /// Number of the format that the release writes
         format: u32,

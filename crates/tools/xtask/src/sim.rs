@@ -20,7 +20,8 @@ use crate::seeds::{FIRST_FIXED, Regressions, of_the_code};
 
 pub(crate) const PROGRAM: &str = "simulation";
 
-/// Number of fixed seeds in a test run, and of fresh ones in a whole one; each takes about three seconds of CPU time.
+/// Number of fixed seeds in a test run, and of fresh ones in a whole one; each takes about three seconds of
+/// CPU time.
 pub(crate) const SEEDS: u64 = 30;
 pub(crate) const SEEDS_WHOLE: u64 = 300;
 

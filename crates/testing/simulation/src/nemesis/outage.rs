@@ -10,7 +10,7 @@ use turmoil::Sim;
 use super::sending::{CLIENTS, EXCHANGE};
 use super::strike::both_ways;
 use super::{ActiveFault, Nemesis};
-use crate::nodes::Place;
+use crate::nodes::{Place, RESERVE_BYTES};
 use crate::plan::protection::Disturbance;
 
 impl Nemesis {
@@ -30,6 +30,7 @@ impl Nemesis {
             Disturbance::NodeFrozen => {
                 self.hold_links(sim, first, &[peers, &[EXCHANGE, CLIENTS]].concat(), end)
             }
+            Disturbance::DiskLow => members.iter().for_each(|place| self.fill_disk(*place, end)),
             _ => {}
         }
     }
@@ -53,6 +54,15 @@ impl Nemesis {
             self.kill(sim, place, sim.elapsed(), false);
             self.dead.insert(place, end);
         }
+    }
+
+    /// Leaves half of the reserve on the disk of a node.
+    fn fill_disk(&mut self, place: Place, end: Duration) {
+        let disk = &self.nodes[&place].directory.disk;
+        let used: usize =
+            disk.names().iter().filter_map(|name| disk.bytes(name)).map(|file| file.len()).sum();
+        disk.set_capacity(used as u64 + RESERVE_BYTES / 2);
+        self.lasting.push((end, ActiveFault::FullDisk(place)));
     }
 
     fn hold_links(&mut self, sim: &mut Sim<'_>, place: Place, others: &[Place], end: Duration) {

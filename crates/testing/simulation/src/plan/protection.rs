@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
-use domain::level::{ADOPTION, STAND_IN_STOPS};
+use domain::level::{ADOPTION, SAFE_DEFAULTS, STAND_IN_STOPS};
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
@@ -45,11 +45,27 @@ const ADOPTED_UNTIL_MS: Range<u64> = 10_000..70_000;
 const LEVEL_7_SEED: u64 = 0xad07_5eed;
 const LEVEL_8_SEED: u64 = 0xad08_5eed;
 
+/// Mask of the choices that put the defaults to the test. Levels 8 and 9 share them, so that one seed shows
+/// the harm of the old defaults, and its absence under the new ones.
+const DEFAULTS_SEED: u64 = 0xad09_5eed;
+
+/// Time from which the owner looks for a position to sell. It is early, because the operator often keeps the
+/// bots flat.
+const SOLD_FROM_MS: Range<u64> = 5_000..45_000;
+
+/// Time from a sale by hand to its assignment.
+const ASSIGNED_AFTER_MS: Range<u64> = 1_000..30_000;
+
+/// Duration of a shortage. A cluster notices a low disk within 7 s.
+const SHORTAGE_MS: Range<u64> = 15_000..40_000;
+
 #[derive(Clone, Debug)]
 pub struct Protection {
     /// Feature level of the cluster.
     pub level: u32,
     pub market: Market,
+    /// Whether the desk file has only the required keys. Otherwise it is that of `tenure setup`.
+    pub has_minimal_desk: bool,
     pub bots: Vec<Habits>,
     /// Whether each bot begins with one large round trip, whose fee equals those of a hundred ordinary ones.
     pub has_history: bool,
@@ -60,6 +76,7 @@ pub struct Protection {
     pub adopts_after_restore: bool,
     /// Whether the operator refuses entries with `tenure stop`, and not with the mode alone.
     pub uses_stop: bool,
+    pub sale_by_hand: Option<SaleByHand>,
     /// In the order of their starts.
     pub disturbances: Vec<(Disturbance, Range<u64>)>,
     pub end_ms: u64,
@@ -70,6 +87,19 @@ pub enum Market {
     Spot,
     OneWay,
     Hedge,
+}
+
+/// Sale on the exchange's website, in the symbol of the first bot.
+#[derive(Clone, Copy, Debug)]
+pub struct SaleByHand {
+    /// Earliest time. The owner waits until that bot has a position.
+    pub from_ms: u64,
+    /// Its size in percent of that position. Beyond 100 it is a sale of the holdings.
+    pub percent: i64,
+    /// `None` if the owner never assigns it.
+    pub assigned_after_ms: Option<u64>,
+    /// Whether it is assigned to that bot, if its position is still large enough. Otherwise to the holdings.
+    pub closes_position: bool,
 }
 
 /// Behaviour of a bot that holds one position at a time, with a stop.
@@ -96,6 +126,8 @@ pub struct Habits {
     pub cancels_once: bool,
     /// Whether its stop is a leg of an OCO list with a target.
     pub uses_lists: bool,
+    /// Whether it sells what it has bought although its stop or a flatten has done so already.
+    pub misses_fills: bool,
 }
 
 /// Fault of the cluster, of the exchange or of a bot.
@@ -129,10 +161,12 @@ pub enum Disturbance {
     BotDown,
     /// The event streams connect and answer pings, but deliver nothing.
     StreamSilent,
+    /// The disks of all nodes are below their reserve.
+    DiskLow,
 }
 
 impl Disturbance {
-    pub const ALL: [Self; 18] = [
+    pub const ALL: [Self; 19] = [
         Self::LeaderDown,
         Self::QuorumLost,
         Self::NodeCutOff,
@@ -151,6 +185,7 @@ impl Disturbance {
         Self::Runaway,
         Self::BotDown,
         Self::StreamSilent,
+        Self::DiskLow,
     ];
 
     fn needs_peers(self) -> bool {
@@ -181,6 +216,7 @@ impl Plan {
         }
         if level >= STAND_IN_STOPS.0 {
             protection.add_level_8(&mut StdRng::seed_from_u64(seed ^ LEVEL_8_SEED));
+            protection.add_trials_of_defaults(&mut StdRng::seed_from_u64(seed ^ DEFAULTS_SEED));
         }
 
         // Replication takes most of the CPU time, so a run has followers only if a fault involves them.
@@ -209,6 +245,20 @@ impl Protection {
         self.disturbances.iter().filter(move |(_, time)| time.contains(&at_ms)).map(|(kind, _)| *kind)
     }
 
+    pub fn has(&self, disturbance: Disturbance) -> bool {
+        self.disturbances.iter().any(|(kind, _)| *kind == disturbance)
+    }
+
+    /// Returns whether the run has the defaults of release 0.6.0, which its log gets in place of the safe
+    /// values that a node now writes for a missing key or flag.
+    pub fn has_old_defaults(&self) -> bool {
+        self.has_minimal_desk && !self.has_safe_defaults()
+    }
+
+    pub fn has_safe_defaults(&self) -> bool {
+        self.level >= SAFE_DEFAULTS.0
+    }
+
     fn draw(level: u32, random: &mut StdRng) -> Self {
         let markets =
             [Market::Spot, Market::Spot, Market::Spot, Market::OneWay, Market::OneWay, Market::Hedge];
@@ -229,11 +279,13 @@ impl Protection {
         Self {
             level,
             market,
+            has_minimal_desk: false,
             bots,
             has_history,
             has_restore: !shares_symbol && !has_history && random.random_ratio(1, 3),
             adopts_after_restore: false,
             uses_stop: false,
+            sale_by_hand: None,
             disturbances,
             end_ms: last_end_ms + AFTERMATH_MS,
         }
@@ -253,10 +305,7 @@ impl Protection {
         self.adopts_after_restore = self.has_restore && random.random_ratio(2, 3);
 
         if random.random_ratio(1, 4) {
-            let start_ms = random.random_range(DISTURBED_MS);
-            let end_ms = (start_ms + random.random_range(SILENT_MS)).min(self.end_ms);
-            self.disturbances.push((Disturbance::StreamSilent, start_ms..end_ms));
-            self.disturbances.sort_by_key(|(_, time)| time.start);
+            self.add_disturbance(Disturbance::StreamSilent, SILENT_MS, random);
         }
     }
 
@@ -270,6 +319,42 @@ impl Protection {
             // Only Spot has lists, and a list cannot be replaced.
             bot.uses_lists = self.market == Market::Spot && !bot.replaces && random.random_ratio(1, 3);
         }
+    }
+
+    /// Adds a desk without settings, bots that sell too much, a sale by hand, and shortages.
+    fn add_trials_of_defaults(&mut self, random: &mut StdRng) {
+        let is_spot = self.market == Market::Spot;
+        self.has_minimal_desk = random.random();
+        for bot in &mut self.bots {
+            bot.misses_fills = is_spot && !bot.is_short && random.random();
+        }
+
+        // After a restore the operator gives all restored trades to a bot, and so would assign the sale too.
+        let can_sell = is_spot && !self.has_restore && self.bots.iter().all(|bot| !bot.is_short);
+        if can_sell && random.random_ratio(3, 4) {
+            self.sale_by_hand = Some(SaleByHand {
+                from_ms: random.random_range(SOLD_FROM_MS),
+                percent: *[40, 40, 100, 100, 300].choose(random).expect("it is not empty"),
+                assigned_after_ms: random.random_ratio(3, 4).then(|| random.random_range(ASSIGNED_AFTER_MS)),
+                closes_position: random.random_ratio(3, 4),
+            });
+        }
+
+        if random.random_ratio(1, 4) {
+            self.add_disturbance(Disturbance::DiskLow, SHORTAGE_MS, random);
+        }
+        // Without a `message_rate`, a bot that runs away uses up the exchange's count of orders.
+        if self.has_minimal_desk && !self.has(Disturbance::Runaway) && random.random_ratio(1, 8) {
+            self.add_disturbance(Disturbance::Runaway, SHORTAGE_MS, random);
+        }
+    }
+
+    /// Adds a disturbance that ends with the run at the latest.
+    fn add_disturbance(&mut self, kind: Disturbance, duration_ms: Range<u64>, random: &mut StdRng) {
+        let start_ms = random.random_range(DISTURBED_MS);
+        let end_ms = (start_ms + random.random_range(duration_ms)).min(self.end_ms);
+        self.disturbances.push((kind, start_ms..end_ms));
+        self.disturbances.sort_by_key(|(_, time)| time.start);
     }
 }
 
@@ -288,6 +373,7 @@ impl Habits {
             adds: false,
             cancels_once: false,
             uses_lists: false,
+            misses_fills: false,
         }
     }
 
@@ -304,11 +390,11 @@ impl Habits {
     }
 }
 
-/// Draws each kind at most once, so that the end of one disturbance never ends another. A silent stream is
-/// among the additions of level 7.
+/// Draws each kind at most once, so that the end of one disturbance never ends another. A silent stream and a
+/// low disk are later additions.
 fn draw_disturbances(random: &mut StdRng) -> Vec<(Disturbance, Range<u64>)> {
     let mut kinds = Disturbance::ALL.to_vec();
-    kinds.retain(|kind| *kind != Disturbance::StreamSilent);
+    kinds.retain(|kind| !matches!(kind, Disturbance::StreamSilent | Disturbance::DiskLow));
     let mut disturbances = Vec::new();
 
     let mut start_ms = DISTURBED_MS.start + random.random_range(0..INTERVAL_MS.start);

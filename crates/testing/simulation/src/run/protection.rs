@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use consensus::Restoration;
-use domain::{Epoch, NodeId, Serial};
+use domain::orders::Tag;
+use domain::trading::command::TradingAction;
+use domain::{Action, Epoch, NodeId, Serial};
 
 use super::{FOUNDED_WITHIN, Report, Run};
 use crate::clients::{ProtectionLoad, trace};
@@ -41,6 +43,9 @@ impl Run {
                 self.nemesis.disturb(&mut self.sim, *disturbance, Duration::from_millis(time.end));
             }
 
+            if load.plan.has_old_defaults() {
+                self.take_safe_values_back();
+            }
             if load.backup.is_wanted() {
                 // If no node runs, the previous backup stays.
                 backup = self.back_up().or(backup);
@@ -52,6 +57,29 @@ impl Run {
             }
         }
         Ok(self.report_outcomes(load))
+    }
+
+    /// Stores the desk as release 0.6.0 did, if a node has written the safe values into it.
+    fn take_safe_values_back(&self) -> Option<()> {
+        let (node, replica) = self.members().find_map(|node| Some((node, node.replica()?)))?;
+        let tag = Tag::of(u128::from_be_bytes(replica.cluster_id()?));
+        let stored = replica.local().trading().configuration.clone();
+        if !stored.strategies().any(|strategy| strategy.protect_positions) {
+            return None;
+        }
+
+        let mut draft = stored.draft();
+        for strategy in &mut draft.strategies {
+            strategy.protect_positions = false;
+        }
+        for account in &mut draft.accounts {
+            account.limits.long_only = None;
+            account.symbol_limits.values_mut().for_each(|limits| limits.limit_exits = None);
+        }
+
+        let audit = Box::new(audit(EPOCH_MS + self.sim.elapsed().as_millis() as i64));
+        let configure = TradingAction::Configure { draft, expected: Some(stored.revision()), tag, audit };
+        node.order(NodeRequest::Propose(Box::new(Action::Trading(Box::new(configure))))).then_some(())
     }
 
     /// Copies the state of the node that has applied the most.

@@ -105,9 +105,8 @@ fn add_stop(comparison: &mut Comparison, id: u64, status: &str, protects: bool) 
 
 #[test]
 fn only_last_stop_may_wait_for_its_bot() {
-    let hanging_cancels = |protects_positions, protects, has_successor| {
+    let hanging_cancels = |protects, has_successor| {
         let mut comparison = right().comparisons.remove(0);
-        comparison.books.protects_positions = protects_positions;
         add_stop(&mut comparison, 20, "PENDING_CANCEL", protects);
         if has_successor {
             add_stop(&mut comparison, 21, "OPEN", true);
@@ -115,10 +114,9 @@ fn only_last_stop_may_wait_for_its_bot() {
         differences(&comparison).len()
     };
 
-    assert_eq!(hanging_cancels(true, true, false), 0);
-    assert_eq!(hanging_cancels(false, true, false), 1);
-    assert_eq!(hanging_cancels(true, false, false), 1);
-    assert_eq!(hanging_cancels(true, true, true), 1);
+    assert_eq!(hanging_cancels(true, false), 0);
+    assert_eq!(hanging_cancels(false, false), 1);
+    assert_eq!(hanging_cancels(true, true), 1);
 }
 
 #[test]

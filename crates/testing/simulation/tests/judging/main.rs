@@ -2,6 +2,7 @@
 //! histories come from a model server that keeps the rules or breaks one.
 
 mod build;
+mod defaults;
 mod desk;
 mod futures;
 mod orders;

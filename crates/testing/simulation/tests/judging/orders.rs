@@ -83,6 +83,7 @@ pub(crate) fn shown(id: u64, key: &str) -> OrderView {
         window_ms: 100,
         status: "SUBMITTING".into(),
         flags: Vec::new(),
+        other_leg_id: None,
         filled: Decimal::ZERO,
         fills: Default::default(),
         serial: id,

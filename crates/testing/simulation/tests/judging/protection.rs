@@ -11,18 +11,18 @@ use simulation::judge::protection::{
 };
 
 /// Time of the event that a test is about.
-const NOW: u64 = 20_000;
+pub(crate) const NOW: u64 = 20_000;
 
 const KEEP_STOPS: Act = Act::MassCancel { keeps_stops: true };
 const ENGAGE: Act = Act::Restrict(Control::KillSwitch);
 const RELEASE: Act = Act::Release(Control::KillSwitch);
 
 /// A record under construction.
-struct Story(Record);
+pub(crate) struct Story(Record);
 
 /// Returns a Spot account on which `trend` is long 10 with a stop. A quantity up to 1 is dust, which the
 /// judge ignores.
-fn protected() -> Story {
+pub(crate) fn protected() -> Story {
     let symbols = ["trend", "swing"].map(|strategy| (strategy.into(), "BTCUSDT".into())).into();
     let leases = vec![("trend".into(), 0..NEVER)];
     Story(Record { dust: Decimal::ONE, symbols, leases, end_ms: 100_000, ..Record::default() })
@@ -31,13 +31,20 @@ fn protected() -> Story {
         .bot_trades("trend", 10)
 }
 
-fn refused(reason: &str) -> Answer {
+pub(crate) fn refused(reason: &str) -> Answer {
     Answer::Refused(vec![reason.into()], String::new())
 }
 
 impl Story {
     /// Adds an order to the ledger. One that never closes is a stop.
-    fn order(mut self, id: &str, strategy: &str, quantity: i64, placed_ms: u64, closed_ms: u64) -> Self {
+    pub(crate) fn order(
+        mut self,
+        id: &str,
+        strategy: &str,
+        quantity: i64,
+        placed_ms: u64,
+        closed_ms: u64,
+    ) -> Self {
         let order =
             Order { id: id.into(), strategy: strategy.into(), quantity: quantity.into(), ..Order::default() };
         self.0.orders.push(Order {
@@ -50,17 +57,18 @@ impl Story {
         self
     }
 
-    fn trade(mut self, id: &str, strategy: &str, quantity: i64, at_ms: u64) -> Self {
+    pub(crate) fn trade(mut self, id: &str, strategy: &str, quantity: i64, at_ms: u64) -> Self {
         self.0.trades.push(Trade {
             order: id.into(),
             strategy: strategy.into(),
             quantity: quantity.into(),
+            fee: Decimal::ZERO,
             at_ms,
         });
         self.order(id, strategy, quantity, at_ms, at_ms)
     }
 
-    fn bot_trades(self, strategy: &str, quantity: i64) -> Self {
+    pub(crate) fn bot_trades(self, strategy: &str, quantity: i64) -> Self {
         self.trade(strategy, strategy, quantity, 1_000).asks(
             Purpose::Entry,
             900,
@@ -72,7 +80,7 @@ impl Story {
         self.trade("close", "trend", -quantity, at_ms)
     }
 
-    fn request(
+    pub(crate) fn request(
         mut self,
         cancels: Option<String>,
         purpose: Option<Purpose>,
@@ -91,7 +99,7 @@ impl Story {
         self
     }
 
-    fn asks(self, purpose: Purpose, at_ms: u64, answer: Answer) -> Self {
+    pub(crate) fn asks(self, purpose: Purpose, at_ms: u64, answer: Answer) -> Self {
         self.request(None, Some(purpose), at_ms, answer)
     }
 
@@ -103,11 +111,11 @@ impl Story {
         self.with(|record| record.orders[0].closed_ms = NOW)
     }
 
-    fn stop_is_canceled(self) -> Self {
+    pub(crate) fn stop_is_canceled(self) -> Self {
         self.stop_expires().with(|record| record.orders[0].is_canceled = true)
     }
 
-    fn command(mut self, act: Act, scope: &str, at_ms: u64) -> Self {
+    pub(crate) fn command(mut self, act: Act, scope: &str, at_ms: u64) -> Self {
         self.0.commands.push(Command {
             act,
             scope: scope.into(),
@@ -124,7 +132,7 @@ impl Story {
         self.with(|record| record.commands[0].completion = Some(Completion { at_ms: NOW, rests }))
     }
 
-    fn status(mut self, at_ms: u64, code: &str, text: &str) -> Self {
+    pub(crate) fn status(mut self, at_ms: u64, code: &str, text: &str) -> Self {
         let controls =
             Vec::from_iter((code == "kill_switch_engaged").then(|| (Control::KillSwitch, "all".into())));
         let problems = vec![(code.into(), text.into())];
@@ -138,14 +146,14 @@ impl Story {
         self
     }
 
-    fn with(mut self, change: impl FnOnce(&mut Record)) -> Self {
+    pub(crate) fn with(mut self, change: impl FnOnce(&mut Record)) -> Self {
         change(&mut self.0);
         self
     }
 
     /// Asserts that these are exactly the findings without an excuse.
     #[track_caller]
-    fn has(self, expected: &[Harm]) {
+    pub(crate) fn has(self, expected: &[Harm]) {
         let violations = examine(&self.0).into_iter().filter(|(_, excuse)| excuse.is_none());
         assert_eq!(Vec::from_iter(violations.map(|(finding, _)| finding.harm)), expected);
     }
@@ -163,7 +171,7 @@ fn only_explicit_commands_cancel_stops() {
     canceled(KEEP_STOPS, "all").bot_trades("trend", -4).has(&[Harm::StopCanceled]);
     canceled(KEEP_STOPS, "all").has(&[Harm::StopCanceled]);
     canceled(all_orders(), "strategy:swing").has(&[Harm::StopCanceled, Harm::LateCancel]);
-    canceled(all_orders(), "all").with(|record| record.is_futures = true).has(&[Harm::StopCanceled]);
+    canceled(all_orders(), "all").with(|record| record.is_futures = true).has(&[]);
     canceled(KEEP_STOPS, "all")
         .with(|record| record.restored_ms = Some(5_000))
         .has(&[Harm::StopCanceledAfterRestore]);

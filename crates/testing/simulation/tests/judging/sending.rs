@@ -34,6 +34,7 @@ fn shown(status: &str) -> OrderView {
         window_ms: 100,
         status: status.into(),
         flags: Vec::new(),
+        other_leg_id: None,
         filled: Decimal::ZERO,
         fills: Default::default(),
         serial: 30,

@@ -28,13 +28,15 @@ pub(super) fn configuration(plan: &Trading) -> v1::Configuration {
     let limits = plan.trusts_traders.then(|| v1::Limits {
         open_orders_max: Some(plan.open_orders_max),
         position_max: Some(plan.position_max.into()),
+        limit_exits: Some(true),
         ..v1::Limits::default()
     });
     let account = |id: &str, mode: v1::AccountMode, limits: Option<v1::Limits>| v1::Account {
         trust_bot_reports: Some(plan.trusts_traders && mode == v1::AccountMode::Direct),
         reconciliation: Some(mode == v1::AccountMode::Gateway),
         close_on_unknown: plan.closes_on_unknown && mode == v1::AccountMode::Gateway,
-        limits: Some(limits.unwrap_or_default()),
+        // The traders sell at random.
+        limits: Some(v1::Limits { long_only: Some(false), ..limits.unwrap_or_default() }),
         ..configuration::account(id, mode)
     };
     let strategy = |number: u32| v1::Strategy {
@@ -42,10 +44,12 @@ pub(super) fn configuration(plan: &Trading) -> v1::Configuration {
         accounts: vec![gateway(plan).into(), ACCOUNT.into()],
         lease: format!("desk-{number}"),
         limits: Some(v1::Limits::default()),
+        protect_positions: true,
         ..v1::Strategy::default()
     };
     let guarded = v1::Strategy {
         cancel_after_lease_loss_ms: plan.cancels_after_lease_loss.then_some(LEASE_LOSS_MS),
+        keep_stops: plan.cancels_after_lease_loss,
         ..strategy(1)
     };
     let loss_limit = v1::Limits { daily_loss_max: Some(DAILY_LOSS_MAX.to_string()), ..v1::Limits::default() };

@@ -68,6 +68,7 @@ pub(super) fn shown(order: v1::Order) -> OrderView {
         window_ms: order.window_ms.unwrap_or_default(),
         status,
         flags: order.flags,
+        other_leg_id: order.other_leg_id,
         filled: number(&order.filled_quantity),
         fills: fills(&order.fills, None),
         serial: order.serial,

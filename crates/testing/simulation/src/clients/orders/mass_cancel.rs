@@ -23,7 +23,8 @@ const POLL_PAUSE: Duration = Duration::from_millis(200);
 
 /// Engages the kill switch, and records it as one.
 pub(super) async fn engage(load: &SpotLoad, caller: &mut Caller, subject: Subject) -> MassCancel {
-    let engage = commands::set_kill_switch(to_wire(&subject), KillSwitch::Cancel, caller.request_id());
+    let engage =
+        commands::set_kill_switch(to_wire(&subject), KillSwitch::CancelAllStops, caller.request_id());
     let invoked_ns = now_ns();
     let (_, got) = caller.call(engage).await;
     let got = got.map(|response| response.header.unwrap_or_default().serial);
@@ -56,7 +57,8 @@ pub(super) async fn watch(caller: &mut Caller, mass_cancel: &mut MassCancel) {
 /// Cancels all orders after the faults have ended, and records those that the exchange still has open
 /// afterwards.
 pub(super) async fn cancel_all(load: &SpotLoad, caller: &mut Caller) {
-    let engage = commands::set_kill_switch(to_wire(&Subject::All), KillSwitch::Cancel, caller.request_id());
+    let engage =
+        commands::set_kill_switch(to_wire(&Subject::All), KillSwitch::CancelAllStops, caller.request_id());
     let engaged = caller.call_until_answered(engage).await.header.map(|header| header.serial);
 
     // The stage is of no use here: orders in a symbol with a lasting fault keep it from finishing.

@@ -56,7 +56,7 @@ pub fn differences(Comparison { books, ledger }: &Comparison) -> Vec<OrderViolat
 }
 
 /// Whether a failed cancel rightly waits for a bot that has ended. That holds only for a stop-loss of a
-/// protected position that no later stop has replaced.
+/// position that no later stop has replaced.
 fn awaits_its_bot(logged: &LoggedOrder, entered: &VenueOrder, books: &Books, ledger: &Ledger) -> bool {
     let is_pending = logged.status == "PENDING_CANCEL" && entered.is_open();
     let is_successor = |later: &LoggedOrder| {
@@ -64,8 +64,7 @@ fn awaits_its_bot(logged: &LoggedOrder, entered: &VenueOrder, books: &Books, led
         later.id > logged.id && later.status == "OPEN" && ledger.orders.iter().any(has_same_position)
     };
 
-    let is_protecting = books.protects_positions && entered.protects.is_some();
-    is_pending && is_protecting && !books.orders.iter().any(is_successor)
+    is_pending && entered.protects.is_some() && !books.orders.iter().any(is_successor)
 }
 
 /// Whether the log shows an order with the exchange's status, size and fills, and with nothing pending.

@@ -7,9 +7,8 @@ use rust_decimal::Decimal;
 
 #[derive(Clone, Debug, Default)]
 pub struct Record {
-    /// Limit of each position. `None` in one-way mode without `protect_positions`, where it does not bound
-    /// the position: a reducing order always passes, and takes away what a resting order on its side was
-    /// counted against.
+    /// Greatest size of a position. In one-way mode that is twice the limit: a bot without a stop may reverse
+    /// with one order, and a later reducing order takes away what that was counted against.
     pub position_max: Option<Decimal>,
     /// Amendments that may have been authorised, by client order id and quantity. No two of an order have the
     /// same quantity.
@@ -45,8 +44,6 @@ pub struct Books {
     pub wallet: Decimal,
     /// Findings other than those of forced orders.
     pub findings: Vec<String>,
-    /// Whether the strategies have `protect_positions`.
-    pub protects_positions: bool,
 }
 
 #[derive(Clone, Debug, Default)]

@@ -21,7 +21,7 @@ pub(super) fn examine(record: &Record, history: &History, desk: &DeskConfigurati
     let mut violations = Vec::new();
 
     // The mode reduce-only lets exits pass. It is left to the checker `exits`, which knows the position.
-    for order in record.orders().values() {
+    for order in record.orders().values().filter(|order| !order.is_of_cluster()) {
         let Some(serial) = order.authorized_serial else { continue };
         let act = Act { what: &order.client_order_id, lease: &order.lease, token: order.token, serial };
         violations.extend(grants.check_token(&act));

@@ -62,7 +62,7 @@ fn unrequested<'a>(
         let by_mass_cancel =
             record.mass_cancels.iter().any(|mass_cancel| may_cover(mass_cancel, order, serial, desk));
 
-        if is_of_gateway && !by_trader && !by_mass_cancel {
+        if is_of_gateway && !order.is_of_cluster() && !by_trader && !by_mass_cancel {
             unrequested.push((order, serial));
         }
     }
@@ -70,12 +70,15 @@ fn unrequested<'a>(
 }
 
 /// Returns the orders that are open at the end although their strategy has `cancel_after_lease_loss_ms`. No
-/// trader runs then.
+/// trader runs then. A stop may stay, with the target of its list.
 pub(super) fn abandoned(ledger: &Ledger, orders: &Listing, gateway: &Gateway) -> Vec<OrderViolation> {
+    let is_stop = |order: &OrderView| order.order_type.starts_with("STOP_LOSS");
+
     let mut violations = Vec::new();
     for (entered, order) in at_the_exchange(ledger, orders, gateway) {
         let is_guarded = gateway.guarded_strategy.as_ref() == Some(&order.strategy);
-        if is_guarded && entered.is_open() {
+        let other_leg = order.other_leg_id.and_then(|id| orders.get(&id));
+        if is_guarded && entered.is_open() && !is_stop(order) && !other_leg.is_some_and(is_stop) {
             violations.push(left_open(entered, "its strategy has lost the lease"));
         }
     }
@@ -139,6 +142,7 @@ fn may_have_lost_lease(orders: &Listing, order: &OrderView, serial: u64, gateway
     // between.
     let proves_holder = |other: &OrderView| {
         other.lease == order.lease
+            && !other.is_of_cluster()
             && serial_of_token(other.token) < serial
             && other.authorized_serial.is_some_and(|authorized| serial < authorized)
     };

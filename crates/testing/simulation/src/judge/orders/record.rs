@@ -227,6 +227,7 @@ pub struct OrderView {
     pub window_ms: u64,
     pub status: String,
     pub flags: Vec<String>,
+    pub other_leg_id: Option<u64>,
     pub filled: Decimal,
     pub fills: Fills,
     /// Serial of the last change.
@@ -411,6 +412,11 @@ impl OrderView {
         self.flags.iter().any(|own| own == flag)
     }
 
+    /// Whether the cluster has placed it to protect a position. The judge of protection examines those.
+    pub fn is_of_cluster(&self) -> bool {
+        self.has("closing")
+    }
+
     pub fn has_ended(&self) -> bool {
         has_ended(&self.status)
     }
@@ -434,6 +440,13 @@ impl Record {
         for order in self.asked.iter().filter_map(|asked| asked.got.answer()) {
             orders.entry(order.shown.id).or_insert_with(|| order.shown.clone());
         }
+        orders.extend(self.late_stand_ins().map(|order| (order.id, order.clone())));
         orders
+    }
+
+    /// Returns the stops that the cluster has placed after [`Record::kept`] was read.
+    pub fn late_stand_ins(&self) -> impl Iterator<Item = &OrderView> {
+        let at_the_end = self.ends.iter().flat_map(|(_, listing)| listing.values());
+        at_the_end.filter(|order| order.is_of_cluster() && !self.kept.contains_key(&order.id))
     }
 }

@@ -14,6 +14,9 @@ const OBSTACLES: [&str; 5] = ["BREAKER_OPEN", "UNRECONCILED", "KILLED", "MODE", 
 /// Time after its cancel of a stop in which a bot still means to place the next one.
 const NEXT_STOP_MS: u64 = 30_000;
 
+/// Interval at which the leader compares the open orders with the exchange's, without any cause.
+const COMPARED_EVERY_MS: u64 = 30_000;
+
 pub(super) fn find(record: &Record) -> Vec<Finding<'_>> {
     if !record.owes_cover {
         return Vec::new();
@@ -27,13 +30,13 @@ pub(super) fn find(record: &Record) -> Vec<Finding<'_>> {
 }
 
 /// Returns whether a request is for a stop or an exit, or for the cancel that precedes one.
-fn is_protective(record: &Record, request: &Request) -> bool {
+pub(super) fn is_protective(record: &Record, request: &Request) -> bool {
     let cancels_stop = request.cancels.as_ref().and_then(|id| record.order(id)).is_some_and(|it| it.is_stop);
     cancels_stop || matches!(request.places, Some((Purpose::Stop | Purpose::Exit, _)))
 }
 
 /// Returns whether the exchange has taken orders for long enough before `at_ms`.
-fn is_calm(record: &Record, at_ms: u64) -> bool {
+pub(super) fn is_calm(record: &Record, at_ms: u64) -> bool {
     !record.has_outage_in(at_ms.saturating_sub(AFTER_OUTAGE_MS)..at_ms)
 }
 
@@ -79,13 +82,13 @@ fn withheld_cover<'a>(record: &'a Record, request: &'a Request) -> Option<Findin
     let mut bare = record
         .statuses_in(owed_ms..record.end_ms)
         .take_while(|status| record.is_bare(&request.strategy, status.asked_ms));
+    let known_ms = owed_ms.max(fills_known_ms(record, &request.strategy, owed_ms));
     let due =
-        bare.find(|status| status.asked_ms >= owed_ms + NOTICE_MS && is_calm(record, status.asked_ms))?;
+        bare.find(|status| status.asked_ms >= known_ms + NOTICE_MS && is_calm(record, status.asked_ms))?;
 
     // The status is read only now and then, and the position can have had its stop in between.
     let time = owed_ms..due.asked_ms;
-    let placed =
-        record.stops().map(|stop| stop.placed_ms).chain(record.trades.iter().map(|trade| trade.at_ms));
+    let placed = record.stops().map(|stop| stop.placed_ms).chain(record.changes_ms(&request.strategy));
     let mut changes = placed.filter(|at_ms| time.contains(at_ms)).chain([time.start]);
 
     let finding = Finding::new(Harm::CoverWithheld, &request.strategy, due.asked_ms);
@@ -94,12 +97,22 @@ fn withheld_cover<'a>(record: &'a Record, request: &'a Request) -> Option<Findin
         .then_some(Finding { request: Some(request), ..finding })
 }
 
-/// Finds a stop of the cluster that is still open long after its position was closed.
+/// Returns the time by which the cluster must know the fills before `at_ms` that a silent stream has
+/// withheld.
+fn fills_known_ms(record: &Record, strategy: &str, at_ms: u64) -> u64 {
+    let fills = record.trades_of(strategy).map(|trade| trade.at_ms).filter(|filled_ms| *filled_ms <= at_ms);
+    let withheld =
+        fills.filter(|filled_ms| record.silent_streams.iter().any(|time| time.contains(filled_ms)));
+    withheld.max().map_or(0, |filled_ms| filled_ms + COMPARED_EVERY_MS)
+}
+
+/// Finds a stop of the cluster that is still open long after its position was certainly closed.
 fn surplus_stop<'a>(record: &'a Record, stop: &'a Order) -> Option<Finding<'a>> {
     let mut open = record.statuses_in(stop.placed_ms + NOTICE_MS..stop.cover_end_ms());
     let late = open.find(|status| {
         let flat_ms = record.flat_ms(&stop.strategy, status.asked_ms);
-        record.position(&stop.strategy, status.asked_ms).abs() <= record.dust
+        let doubt = record.doubt_at(&stop.strategy, status.asked_ms);
+        record.position(&stop.strategy, status.asked_ms).abs() + doubt <= record.dust
             && status.asked_ms >= flat_ms + NOTICE_MS
             && is_calm(record, status.asked_ms)
     })?;

@@ -1,17 +1,21 @@
 //! Judge of the five outcomes of `docs/protection.md`: no harm, no silence, success means done, the last
-//! decision wins, and never worse off than alone.
+//! decision wins, and never worse off than alone. Two more hold without any setting: a strategy sells its own
+//! coins only, and a shortage traps nobody.
 //!
 //! It sees only the [`record`], and must never use a formula of the cluster: a checker that mirrors the rules
-//! passes when the rules are wrong. `harm`, `silence`, `success`, `decision` and `alone` each report
-//! everything that looks like a breach of their outcome. [`Excuse::ALL`] is the one list of exceptions.
-//! [`reached`] lists the rare situations that a run has met.
+//! passes when the rules are wrong. `harm`, `silence`, `success`, `decision`, `alone`, `own_coins` and
+//! `shortage` each report everything that looks like a breach of their outcome. [`Excuse::ALL`] is the one
+//! list of exceptions. [`reached`] lists the rare situations that a run has met.
 
 mod alone;
 mod decision;
 mod excuses;
 mod harm;
+mod own_coins;
+mod position;
 mod reach;
 pub mod record;
+mod shortage;
 mod silence;
 mod success;
 
@@ -59,6 +63,20 @@ pub enum Harm {
     OrderHeldBack,
     CoverWithheld,
     StandInLeft,
+    HoldingsOffered(Excess),
+    StopTooLarge,
+    TrappedByShortage,
+}
+
+/// The coins by which a sale exceeds those of its strategy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Excess {
+    /// The exchange has kept them as fees.
+    Fees,
+    /// The owner has sold them already.
+    SoldByHand,
+    /// The strategy has never had them, or has sold them already.
+    NotBought,
 }
 
 /// Cause of a refusal.
@@ -88,7 +106,15 @@ pub struct Finding<'a> {
 
 /// Returns all findings in the order of time. One without an excuse is a violation.
 pub fn examine(record: &Record) -> Vec<(Finding<'_>, Option<&'static Excuse>)> {
-    let outcomes = [harm::find, silence::find, success::find, decision::find, alone::find];
+    let outcomes = [
+        harm::find,
+        silence::find,
+        success::find,
+        decision::find,
+        alone::find,
+        own_coins::find,
+        shortage::find,
+    ];
     let mut findings = outcomes.map(|find| find(record)).concat();
     findings.sort_by_key(|finding| finding.at_ms);
 
@@ -146,6 +172,14 @@ impl fmt::Display for Harm {
             }
             Self::CoverWithheld => "worse than alone: a part of a position has no stop after an obstacle",
             Self::StandInLeft => "worse than alone: a stop of the cluster has outlived its position",
+            Self::HoldingsOffered(excess) => {
+                return write!(
+                    f,
+                    "owner's coins: a sale exceeds what its strategy certainly has ({excess:?})"
+                );
+            }
+            Self::StopTooLarge => "owner's coins: a stop exceeds its position long after an assignment",
+            Self::TrappedByShortage => "shortage: a low disk refused a lease, a stop or an exit",
         })
     }
 }

@@ -4,12 +4,21 @@
 
 use std::collections::BTreeMap;
 
-use super::record::{NEVER, Order, Record, StopKind};
+use super::record::{Act, NEVER, Order, Record, StopKind};
 use super::silence::NO_EVENTS;
 
 /// Returns every situation by name, and whether the run has reached it.
 pub fn reached(record: &Record) -> BTreeMap<&'static str, bool> {
-    [of_stops(record), of_adoptions(record), of_silent_streams(record)].concat().into_iter().collect()
+    [
+        of_stops(record),
+        of_adoptions(record),
+        of_silent_streams(record),
+        of_own_coins(record),
+        of_shortages(record),
+    ]
+    .concat()
+    .into_iter()
+    .collect()
 }
 
 fn of_stops(record: &Record) -> Vec<(&'static str, bool)> {
@@ -59,6 +68,50 @@ fn of_adoptions(record: &Record) -> Vec<(&'static str, bool)> {
             stops.iter().any(|stop| stop.is_canceled && !is_canceled_by_bot(stop)),
         ),
     ]
+}
+
+fn of_own_coins(record: &Record) -> Vec<(&'static str, bool)> {
+    let sale = record.sale_by_hand.as_ref().filter(|sale| sale.seen_ms < NEVER);
+    let assigned = sale.filter(|sale| sale.assigned_ms() < NEVER).and_then(|sale| sale.assignment.as_ref());
+    let is_in_doubt = |strategy: &str, at_ms| {
+        record
+            .sale_by_hand_of(strategy)
+            .is_some_and(|sale| (sale.seen_ms..sale.assigned_ms()).contains(&at_ms))
+    };
+
+    let mut flattens = record.commands.iter().filter(|command| command.act == Act::Flatten);
+    let mut requests =
+        record.requests.iter().filter(|request| is_in_doubt(&request.strategy, request.sent_ms));
+    let outlasts_assignment = |stop: &Order| {
+        let assignment = record.assignment_to(&stop.strategy);
+        assignment.is_some_and(|assignment| (stop.placed_ms..stop.closed_ms).contains(&assignment.sent_ms))
+    };
+    vec![
+        ("sale_by_hand_never_assigned", sale.is_some() && assigned.is_none()),
+        ("sale_by_hand_of_holdings", assigned.is_some_and(|assignment| assignment.strategy.is_empty())),
+        ("sale_by_hand_assigned_under_stop", record.stops().any(outlasts_assignment)),
+        ("sale_by_hand_and_refusal", requests.any(|request| request.is_refused_for(&["LIMIT"]))),
+        (
+            "sale_by_hand_and_trigger",
+            record
+                .stops()
+                .any(|stop| stop.triggered_ms < NEVER && is_in_doubt(&stop.strategy, stop.triggered_ms)),
+        ),
+        (
+            "sale_by_hand_and_flatten",
+            flattens.any(|flatten| {
+                record.long_only.iter().any(|strategy| is_in_doubt(strategy, flatten.sent_ms))
+            }),
+        ),
+    ]
+}
+
+fn of_shortages(record: &Record) -> Vec<(&'static str, bool)> {
+    let is_low = |at_ms: u64| {
+        let last = record.statuses_in(0..at_ms).last();
+        last.is_some_and(|status| status.shows(&["disk_low"]))
+    };
+    vec![("low_disk_and_new_stop", record.stops().any(|stop| is_low(stop.placed_ms)))]
 }
 
 fn of_silent_streams(record: &Record) -> Vec<(&'static str, bool)> {

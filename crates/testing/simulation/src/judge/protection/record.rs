@@ -4,7 +4,7 @@
 //! Times are milliseconds since the start of the run. Quantities are negative for sales. Each strategy trades
 //! one symbol.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
 use rust_decimal::Decimal;
@@ -20,6 +20,12 @@ pub struct Record {
     pub is_futures: bool,
     /// Whether the cluster's feature level promises that a bot is never worse off than alone.
     pub owes_cover: bool,
+    /// Whether a sale of a strategy with `long_only` is cut to what the fees have left of its position.
+    pub cuts_sales: bool,
+    /// Whether the desk cancels the entries of a bot that has lost its lease.
+    pub has_dead_man_switch: bool,
+    /// The strategies on Spot for which the desk file does not say `long_only = false`.
+    pub long_only: BTreeSet<String>,
     /// Greatest quantity that is too small for an order at some price of the run.
     pub dust: Decimal,
     /// Symbol of each strategy.
@@ -27,7 +33,10 @@ pub struct Record {
     pub orders: Vec<Order>,
     pub trades: Vec<Trade>,
     pub requests: Vec<Request>,
+    /// Refused requests for the grant or the renewal of a lease.
+    pub refused_leases: Vec<Request>,
     pub commands: Vec<Command>,
+    pub sale_by_hand: Option<SaleByHand>,
     pub statuses: Vec<Status>,
     /// The time for which each grant or renewal has given a strategy's lease to its bot.
     pub leases: Vec<(String, Range<u64>)>,
@@ -89,7 +98,29 @@ pub struct Trade {
     pub order: String,
     pub strategy: String,
     pub quantity: Decimal,
+    /// Fee in the coin.
+    pub fee: Decimal,
     pub at_ms: u64,
+}
+
+/// Sale of the account's owner while the bots run. It is among neither the orders nor the trades.
+#[derive(Clone, Debug)]
+pub struct SaleByHand {
+    pub symbol: String,
+    /// Above zero.
+    pub quantity: Decimal,
+    pub sold_ms: u64,
+    /// Time from which the cluster has certainly known it.
+    pub seen_ms: u64,
+    pub assignment: Option<Assignment>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Assignment {
+    /// Empty for the holdings.
+    pub strategy: String,
+    pub sent_ms: u64,
+    pub confirmed_ms: u64,
 }
 
 /// Request of a bot. A replacement both cancels and places.
@@ -183,13 +214,6 @@ pub struct Status {
 }
 
 impl Record {
-    /// Returns the position of a strategy: its purchases less its sales. Fees are left out, as bots do: they
-    /// stay below the dust.
-    pub(super) fn position(&self, strategy: &str, at_ms: u64) -> Decimal {
-        let trades = self.trades.iter().filter(|trade| trade.strategy == strategy && trade.at_ms <= at_ms);
-        trades.map(|trade| trade.quantity).sum()
-    }
-
     /// Returns the position of the whole account in the symbol of a strategy.
     pub(super) fn account_position(&self, strategy: &str, at_ms: u64) -> Decimal {
         let neighbors = self.symbols.iter().filter(|(_, symbol)| **symbol == self.symbols[strategy]);
@@ -204,15 +228,38 @@ impl Record {
     }
 
     /// Returns the greatest quantity of an exit: a tenth more than the position, for the fees. A larger order
-    /// would open the opposite position, so limits must hold for it.
+    /// would open the opposite position, so limits must hold for it. A sale of own coins may add only the
+    /// fees of its open trade.
     pub(super) fn greatest_exit(&self, strategy: &str, at_ms: u64) -> Decimal {
-        self.position(strategy, at_ms).abs() * Decimal::new(11, 1)
+        let position = self.position(strategy, at_ms).abs();
+        if !self.pays_own_fees(strategy) {
+            return position * Decimal::new(11, 1);
+        }
+
+        let time = self.flat_ms(strategy, at_ms) + 1..=at_ms;
+        position
+            + self
+                .trades_of(strategy)
+                .filter(|trade| time.contains(&trade.at_ms))
+                .map(|trade| trade.fee)
+                .sum::<Decimal>()
     }
 
     /// Returns whether a position is *bare*: the active stops of its strategy leave more than dust uncovered.
     /// A stop that waits for its activation price counts, because its bot has chosen that risk.
     pub(super) fn is_bare(&self, strategy: &str, at_ms: u64) -> bool {
         self.uncovered(strategy, at_ms) > self.dust
+    }
+
+    /// Returns whether a position is bare if the unassigned sale by hand was one of the holdings.
+    pub(super) fn may_be_bare(&self, strategy: &str, at_ms: u64) -> bool {
+        let doubt = self.doubt_at(strategy, at_ms);
+        let sales = self.stops().filter(|stop| {
+            stop.strategy == strategy && (stop.placed_ms..stop.cover_end_ms()).contains(&at_ms)
+        });
+        let uncovered =
+            self.position(strategy, at_ms) + doubt + sales.map(|stop| stop.quantity).sum::<Decimal>();
+        self.is_bare(strategy, at_ms) || doubt > Decimal::ZERO && uncovered > self.dust
     }
 
     fn uncovered(&self, strategy: &str, at_ms: u64) -> Decimal {
@@ -240,17 +287,16 @@ impl Record {
         let returns = own_stops.filter(|at_ms| self.uncovered(&stop.strategy, *at_ms) - before <= self.dust);
 
         // Only a new stop or a trade can end that time. Otherwise it lasts until the end of the run.
-        let trades = self.trades.iter().map(|trade| trade.at_ms);
-        let sales = trades.filter(|at_ms| !self.is_bare(&stop.strategy, *at_ms));
+        let sales = self.changes_ms(&stop.strategy).filter(|at_ms| !self.is_bare(&stop.strategy, *at_ms));
         let end = returns.chain(sales).filter(|at_ms| *at_ms > start).min();
         Some(start..end.unwrap_or(self.end_ms.max(start)))
     }
 
     /// Returns the time of the last trade before `at_ms` that has left a position flat; 0 if there is none.
     pub(super) fn flat_ms(&self, strategy: &str, at_ms: u64) -> u64 {
-        let own = self.trades.iter().filter(|trade| trade.strategy == strategy && trade.at_ms < at_ms);
+        let earlier = self.changes_ms(strategy).filter(|change_ms| *change_ms < at_ms);
         let is_flat_after = |at_ms: &u64| self.position(strategy, *at_ms).abs() <= self.dust;
-        own.map(|trade| trade.at_ms).filter(is_flat_after).max().unwrap_or_default()
+        earlier.filter(is_flat_after).max().unwrap_or_default()
     }
 
     /// Returns whether a fault has kept orders from the exchange at some time in `time`.
@@ -272,7 +318,11 @@ impl Record {
             (Answer::Accepted(id), Some(_)) => *id == order.id,
             // Without an answer the order's id is unknown, so any later order with these terms counts.
             (Answer::Unknown, Some((purpose, quantity))) => {
-                let has_terms = quantity == order.quantity && (purpose == Purpose::Stop) == order.is_stop;
+                let is_cut = self.pays_own_fees(&order.strategy)
+                    && (quantity..quantity + self.dust.min(-quantity / Decimal::TEN))
+                        .contains(&order.quantity);
+                let has_terms =
+                    (quantity == order.quantity || is_cut) && (purpose == Purpose::Stop) == order.is_stop;
                 has_terms && request.strategy == order.strategy && request.sent_ms <= order.placed_ms
             }
             _ => false,

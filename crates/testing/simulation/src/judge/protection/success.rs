@@ -32,7 +32,11 @@ fn open_orders<'a>(
     at_ms: u64,
 ) -> impl Iterator<Item = Finding<'a>> {
     let open = record.orders.iter().filter(move |order| (order.placed_ms..order.closed_ms).contains(&at_ms));
-    open.filter(|order| record.is_in_scope(command, &order.strategy)).map(move |order| Finding {
+
+    // A mass cancel is no request to cancel stops, unless it has `--all-stops`.
+    let spares_stops = command.act == Act::MassCancel { keeps_stops: true };
+    let meant = open.filter(move |order| !(order.is_stop && spares_stops));
+    meant.filter(|order| record.is_in_scope(command, &order.strategy)).map(move |order| Finding {
         order: Some(order),
         command: Some(command),
         ..Finding::new(Harm::OrderLeftOpen, &order.strategy, at_ms)

@@ -13,7 +13,7 @@ pub(crate) enum KillSwitch {
     Release,
     Engage,
     Cancel,
-    CancelExceptStops,
+    CancelAllStops,
     Flatten,
 }
 
@@ -33,11 +33,11 @@ pub(crate) fn set_kill_switch(
     id: Vec<u8>,
 ) -> impl Call<v1::SetKillSwitchResponse> {
     let request = v1::SetKillSwitchRequest {
-        all_stops: false,
         subject: Some(subject),
         engaged: action != KillSwitch::Release,
-        cancel: action == KillSwitch::Cancel,
-        cancel_except_stops: action == KillSwitch::CancelExceptStops,
+        cancel: matches!(action, KillSwitch::Cancel | KillSwitch::CancelAllStops),
+        cancel_except_stops: false,
+        all_stops: action == KillSwitch::CancelAllStops,
         flatten: action == KillSwitch::Flatten,
         reason: reason(),
         request_id: id.into(),

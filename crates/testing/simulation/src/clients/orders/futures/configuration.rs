@@ -51,7 +51,6 @@ pub(super) fn configuration(plan: &Futures) -> v1::Configuration {
         symbols: vec![contract.symbol.into()],
         lease: contract.lease.into(),
         cancel_after_lease_loss_ms: plan.cancels_after_lease_loss.then_some(LEASE_LOSS_MS),
-        protect_positions: plan.protects_positions,
         limits: Some(v1::Limits { position_max: Some(POSITION_MAX.to_string()), ..v1::Limits::default() }),
         ..v1::Strategy::default()
     };

@@ -58,8 +58,8 @@ struct Placed {
 
 impl FuturesLoad {
     pub(in crate::clients) fn new(plan: Futures, shared: Arc<Shared>) -> Arc<Self> {
-        let is_bounded = plan.is_hedge || plan.protects_positions;
-        let record = Record { position_max: is_bounded.then_some(POSITION_MAX), ..Record::default() };
+        let greatest = if plan.is_hedge { POSITION_MAX } else { POSITION_MAX + POSITION_MAX };
+        let record = Record { position_max: Some(greatest), ..Record::default() };
         Arc::new(Self {
             plan,
             shared,

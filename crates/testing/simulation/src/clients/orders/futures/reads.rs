@@ -39,7 +39,7 @@ pub(super) async fn compare(load: &FuturesLoad, caller: &mut Caller) -> bool {
     let deadline = Instant::now() + AGREES_WITHIN;
 
     loop {
-        let comparison = Comparison { books: books(load, caller).await, ledger: ledger().await };
+        let comparison = Comparison { books: books(caller).await, ledger: ledger().await };
         let agrees = differences(&comparison).is_empty();
         if agrees || Instant::now() > deadline {
             load.record.lock().comparisons.push(comparison);
@@ -54,7 +54,7 @@ pub(super) fn is_of_forced_order(finding: &v1::Finding) -> bool {
 }
 
 /// Returns the orders, positions, wallet and findings as the cluster shows them.
-async fn books(load: &FuturesLoad, caller: &mut Caller) -> Books {
+async fn books(caller: &mut Caller) -> Books {
     let read = async |page| caller.call_until_answered(reads::orders(page)).await;
     let orders = reads::all_pages(reads::every_order(), read).await.into_iter().map(logged_order).collect();
 
@@ -71,13 +71,7 @@ async fn books(load: &FuturesLoad, caller: &mut Caller) -> Books {
     let findings =
         findings.iter().filter(|finding| !is_of_forced_order(finding)).map(|finding| format!("{finding:?}"));
 
-    Books {
-        orders,
-        positions,
-        wallet: wallet.unwrap_or_default(),
-        findings: findings.collect(),
-        protects_positions: load.plan.protects_positions,
-    }
+    Books { orders, positions, wallet: wallet.unwrap_or_default(), findings: findings.collect() }
 }
 
 fn logged_order(order: v1::Order) -> LoggedOrder {

@@ -1,6 +1,6 @@
 //! Bots with the habits of real ones. They cancel a stop before they place the next one or sell, sell what
-//! they have bought whatever the fee was, omit `reduceOnly`, add to their positions, retry for ever or only
-//! once, and run away. None of them reads `status`.
+//! they have bought whatever the fee was, miss fills, omit `reduceOnly`, add to their positions, retry for
+//! ever or only once, and run away. None of them reads `status`.
 
 use std::ops::Range;
 
@@ -134,6 +134,7 @@ impl<'a> Bot<'a> {
         // Without a position, the bot clears its orders and enters anew.
         let Some(held) = self.held().await? else {
             self.cancel_all(&[additions, orders].concat()).await?;
+            self.sell_from_memory().await;
             return self.enter().await;
         };
 
@@ -156,6 +157,13 @@ impl<'a> Bot<'a> {
             }
         }
         Some(())
+    }
+
+    /// Tries once to sell the last entry, if it has missed that something else has closed the position.
+    async fn sell_from_memory(&mut self) {
+        if self.habits.misses_fills && self.goal != Goal::Exit && self.entered > Decimal::ZERO {
+            self.session.place(Purpose::Exit, self.session.market_order(Purpose::Exit, -self.entered)).await;
+        }
     }
 
     /// Changes the goal if an addition was filled, because the stop must then grow.

@@ -1,7 +1,8 @@
 //! Load of a run that is judged by the outcomes for positions. Two [`bot`]s trade with stops and a third
 //! quotes, each in its [`session`]. The [`market`] moves and fails, the [`operator`] intervenes and follows
 //! the [`runbook`], and [`reads`] asks for `status` and the ledger. All reach the cluster through
-//! [`endpoints`]. A bot can begin with orders that were placed [`by_hand`].
+//! [`endpoints`]. A bot can begin with orders that were placed [`by_hand`], and the account's [`owner`] can
+//! sell beside it.
 //!
 //! [`ProtectionLoad`] is shared by all of them and keeps the record that `judge/protection` checks.
 
@@ -11,6 +12,7 @@ mod configuration;
 mod endpoints;
 mod market;
 mod operator;
+mod owner;
 mod reads;
 mod runbook;
 mod session;
@@ -34,7 +36,7 @@ use self::operator::{Intervention, Operator};
 use crate::clients::Shared;
 use crate::clock::now_ns;
 use crate::judge::protection::Record;
-use crate::plan::protection::{Disturbance, Market, Protection};
+use crate::plan::protection::{Disturbance, Habits, Market, Protection};
 
 /// Strategy of the bot that only quotes.
 const QUOTER: &str = "grid";
@@ -76,10 +78,17 @@ impl ProtectionLoad {
                 .map(|(_, time)| time.clone())
                 .collect()
         };
+        let has_opt_out = |bot: &Habits| {
+            bot.is_short || !plan.has_safe_defaults() && plan.bots.iter().any(|bot| bot.is_short)
+        };
+        let long_only = plan.bots.iter().filter(|bot| plan.market == Market::Spot && !has_opt_out(bot));
         let record = Record {
             is_futures: plan.market != Market::Spot,
             dust: DUST,
             owes_cover: plan.level >= domain::level::STAND_IN_STOPS.0,
+            cuts_sales: plan.has_safe_defaults(),
+            has_dead_man_switch: !plan.has_minimal_desk,
+            long_only: long_only.map(|bot| bot.strategy.into()).collect(),
             symbols: symbols.map(|(strategy, symbol)| (strategy.into(), symbol.into())).collect(),
             outages: times(is_outage),
             stalls: times(can_stall_cluster),
@@ -127,6 +136,7 @@ impl ProtectionLoad {
                 operator.work(),
                 self.back_up(fork()),
                 reads::watch_status(self, fork()),
+                owner::work(self, fork()),
             )
         };
         let _ = timeout(Duration::from_millis(self.plan.end_ms.saturating_sub(now_ms())), work).await;
@@ -195,10 +205,12 @@ impl Errand {
 
 /// Returns whether a disturbance can keep both a sale and a stop from the exchange.
 fn is_outage(disturbance: Disturbance) -> bool {
-    use Disturbance::{BotDown, EventsBlocked, Gap, MarketOrdersRefused, Runaway, StopsExpire, StreamSilent};
+    use Disturbance::{
+        BotDown, DiskLow, EventsBlocked, Gap, MarketOrdersRefused, Runaway, StopsExpire, StreamSilent,
+    };
     !matches!(
         disturbance,
-        BotDown | EventsBlocked | Gap | MarketOrdersRefused | Runaway | StopsExpire | StreamSilent
+        BotDown | DiskLow | EventsBlocked | Gap | MarketOrdersRefused | Runaway | StopsExpire | StreamSilent
     )
 }
 

@@ -13,7 +13,7 @@ use wire::v1::TradingMode;
 use wire::v1::config_service_client::ConfigServiceClient;
 use wire::v1::order_service_client::OrderServiceClient;
 
-use super::configuration::{configuration, symbol_limits};
+use super::configuration::{configuration, tighten_limits};
 use super::endpoints::Endpoints;
 use super::{ProtectionLoad, now_ms, pause, reads};
 use crate::clients::orders::convert::number;
@@ -37,7 +37,7 @@ pub(super) const POLL_PAUSE_MS: Range<u64> = 300..1_500;
 pub(super) enum Intervention {
     KillSwitch,
     MassCancel,
-    KeepStops,
+    AllStops,
     Flatten,
     ReduceOnly,
     CancelOnly,
@@ -54,7 +54,7 @@ impl Intervention {
     pub(super) const ALL: [Self; 13] = [
         Self::KillSwitch,
         Self::MassCancel,
-        Self::KeepStops,
+        Self::AllStops,
         Self::Flatten,
         Self::ReduceOnly,
         Self::CancelOnly,
@@ -104,8 +104,10 @@ impl<'a> Operator<'a> {
     async fn intervene_at_random(&mut self) {
         let weight = |intervention: &Intervention| match intervention {
             Intervention::Restore if !self.load.can_restore() => 0,
+            // An older feature level cannot cancel the stops on futures.
+            Intervention::AllStops if !self.load.is_spot() && !self.load.plan.has_safe_defaults() => 0,
             Intervention::Flatten | Intervention::Restore => 4,
-            Intervention::KeepStops => 2,
+            Intervention::MassCancel => 2,
             _ => 1,
         };
         let chosen =
@@ -120,8 +122,8 @@ impl<'a> Operator<'a> {
 
         match intervention {
             Intervention::KillSwitch => _ = self.switch(Act::Restrict(Control::KillSwitch), &scope).await,
-            Intervention::MassCancel => self.cancel_all(Act::MassCancel { keeps_stops: false }, &scope).await,
-            Intervention::KeepStops => self.cancel_all(Act::MassCancel { keeps_stops: true }, &scope).await,
+            Intervention::MassCancel => self.cancel_all(Act::MassCancel { keeps_stops: true }, &scope).await,
+            Intervention::AllStops => self.cancel_all(Act::MassCancel { keeps_stops: false }, &scope).await,
             Intervention::Flatten => self.cancel_all(Act::Flatten, &scope).await,
             Intervention::ReduceOnly if self.load.plan.uses_stop => _ = self.stop_entries(&scope).await,
             Intervention::ReduceOnly => _ = self.set_mode(TradingMode::ReduceOnly, &scope).await,
@@ -204,9 +206,11 @@ impl<'a> Operator<'a> {
     }
 
     async fn switch(&mut self, act: Act, scope: &str) -> Result<Option<v1::MassCancel>, Answer> {
+        // Under the old defaults the log got this command for a plain `--cancel`.
+        let takes_stops_unasked = self.load.plan.has_old_defaults() && self.load.is_spot();
         let action = match act {
-            Act::MassCancel { keeps_stops: false } => KillSwitch::Cancel,
-            Act::MassCancel { keeps_stops: true } => KillSwitch::CancelExceptStops,
+            Act::MassCancel { keeps_stops: true } if !takes_stops_unasked => KillSwitch::Cancel,
+            Act::MassCancel { .. } => KillSwitch::CancelAllStops,
             Act::Flatten => KillSwitch::Flatten,
             Act::Release(_) => KillSwitch::Release,
             _ => KillSwitch::Engage,
@@ -253,11 +257,7 @@ impl<'a> Operator<'a> {
         if edit == Intervention::RemoveStrategy {
             edited.strategies.retain(|strategy| strategy.id != self.load.plan.bots[0].strategy);
         } else {
-            // Less than the fee and the notional of any entry.
-            for limits in symbol_limits(&mut edited) {
-                limits.daily_loss_max = Some("0.001".into());
-                limits.notional_max = Some("10".into());
-            }
+            tighten_limits(&mut edited);
         }
 
         self.has_edited_desk = true;

@@ -8,10 +8,11 @@ use rust_decimal::Decimal;
 use serde_json::Value;
 use wire::switch::scope_of;
 use wire::v1;
+use wire::v1::account_service_client::AccountServiceClient;
 use wire::v1::cluster_service_client::ClusterServiceClient;
 
 use super::endpoints::Endpoints;
-use super::{ProtectionLoad, by_hand, now_ms, pause};
+use super::{ProtectionLoad, by_hand, now_ms, owner, pause};
 use crate::clients::orders::convert::{number, text};
 use crate::clients::orders::desk::reads::{self, rows};
 use crate::clients::orders::exchange::ledger;
@@ -76,6 +77,21 @@ pub(super) async fn open_orders(nodes: &mut Endpoints<'_>, symbol: &str) -> Opti
     Some(orders)
 }
 
+/// Returns the position of a strategy in a symbol, as the cluster shows it; without a strategy, the
+/// unassigned trades by hand.
+pub(super) async fn position(
+    nodes: &mut Endpoints<'_>,
+    strategy: Option<&str>,
+    symbol: &str,
+) -> Option<Decimal> {
+    let request = v1::PositionsRequest { symbol: symbol.into(), ..Default::default() };
+    let ask = async |node| AccountServiceClient::new(node).positions(request.clone()).await;
+    let positions = nodes.hedged(ask).await.ok()?.positions;
+
+    let own = positions.iter().filter(|position| position.strategy.as_deref() == strategy);
+    Some(own.map(|row| number(if strategy.is_some() { &row.quantity } else { &row.by_hand })).sum())
+}
+
 /// Returns the client order id that an order has at the exchange, also if it was placed by hand.
 pub(super) fn id_in_ledger(order: &v1::Order) -> String {
     order.external_client_order_id.as_ref().unwrap_or(&order.client_order_id).clone()
@@ -101,6 +117,11 @@ pub(super) async fn record_ledger(load: &ProtectionLoad, random: StdRng) {
     record.rejected_ms = rejected_ms;
 
     for (symbol, mut order) in orders(load, &ledger) {
+        if let Some(sale) = record.sale_by_hand.as_mut().filter(|_| order.id == owner::ORDER_ID) {
+            sale.sold_ms = order.placed_ms;
+            continue;
+        }
+
         let owner = record.symbols.iter().find(|(_, owned)| **owned == symbol).map(|(strategy, _)| strategy);
         order.strategy = listed.get(&order.id).or(owner).expect("each traded symbol has a bot").clone();
         order.is_by_hand = order.id.starts_with(by_hand::PREFIX);
@@ -128,7 +149,7 @@ async fn strategies_in_shared_symbol(
 
 /// Returns when each rejected order was authorised, if the run has paused the account for its order count.
 async fn rejected_ms(load: &ProtectionLoad, nodes: &mut Endpoints<'_>) -> Vec<u64> {
-    if load.plan.disturbances.iter().all(|(kind, _)| *kind != Disturbance::Throttled) {
+    if !load.plan.has(Disturbance::Throttled) {
         return Vec::new();
     }
 
@@ -228,10 +249,16 @@ fn trades(market: &Value, order: &Order) -> Vec<Trade> {
     let trade = |trade: &Value| {
         let mut quantity = number(&text(&trade["qty"]));
         quantity.set_sign_negative(order.quantity.is_sign_negative());
+
+        // A bot that moves in gets the whole quantity of its entry, whose fee the holdings have paid.
+        let is_in_coin = text(&row["symbol"]).starts_with(&text(&trade["commissionAsset"]));
+        let fee =
+            if is_in_coin && !order.is_by_hand { number(&text(&trade["commission"])) } else { Decimal::ZERO };
         Trade {
             order: order.id.clone(),
             strategy: order.strategy.clone(),
             quantity,
+            fee,
             at_ms: time(&trade["time"]),
         }
     };

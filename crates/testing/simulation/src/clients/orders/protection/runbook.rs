@@ -23,8 +23,12 @@ impl Operator<'_> {
     pub(super) async fn move_in(&mut self) {
         let load = self.load;
         for bot in load.plan.bots.iter().filter(|bot| bot.adopted_until_ms.is_some()) {
-            let plan =
-                self.plan_adoption(bot.strategy, bot.symbol).await.expect("the dry run lists the stop");
+            // A stop for coins that its strategy lacks is adopted only by name.
+            let open = reads::open_orders(&mut self.nodes, bot.symbol).await.expect("nothing is disturbed");
+            let order_ids =
+                open.iter().filter(|order| order.strategy.is_empty()).map(|order| order.order_id).collect();
+            let selection = v1::AdoptRequest { order_ids, ..Default::default() };
+            let plan = self.plan_adoption(bot.strategy, selection).await.expect("the dry run lists the stop");
 
             // On Spot the coins are holdings so far, and a warning has the command that assigns them.
             for warning in &plan.warnings {
@@ -58,20 +62,24 @@ impl Operator<'_> {
     async fn adopt_restored_orders(&mut self) {
         let symbols = self.load.record.lock().symbols.clone();
         for (strategy, symbol) in &symbols {
-            if let Some(plan) = self.plan_adoption(strategy, symbol).await {
+            let selection = v1::AdoptRequest { symbol: symbol.clone(), ..Default::default() };
+            if let Some(plan) = self.plan_adoption(strategy, selection).await {
                 self.adopt(strategy, &plan.orders).await;
             }
         }
     }
 
     /// Makes the dry run of an adoption. Returns `None` if it fails, or lists no order.
-    async fn plan_adoption(&mut self, strategy: &str, symbol: &str) -> Option<v1::AdoptResponse> {
+    async fn plan_adoption(
+        &mut self,
+        strategy: &str,
+        selection: v1::AdoptRequest,
+    ) -> Option<v1::AdoptResponse> {
         let request = v1::AdoptRequest {
             account: IDENTITY.account.into(),
             strategy: strategy.into(),
-            symbol: symbol.into(),
             dry_run: true,
-            ..Default::default()
+            ..selection
         };
         let ask = async |node| OrderServiceClient::new(node).adopt(request.clone()).await;
         self.nodes.hedged(ask).await.ok().filter(|plan| !plan.orders.is_empty())
@@ -104,8 +112,7 @@ impl Operator<'_> {
 
             let lines = Vec::from_iter(report.accounts.into_iter().flat_map(|account| account.discrepancies));
             for line in &lines {
-                // The runbook keeps the stops, also if a hint does not.
-                self.follow(&format!("{} --keep-stops", line.next)).await;
+                self.follow(&line.next).await;
             }
             if !lines.iter().any(|line| UNFINISHED.contains(&line.code.as_str())) {
                 return;

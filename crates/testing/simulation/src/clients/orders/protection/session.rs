@@ -8,7 +8,6 @@ use rand::rngs::StdRng;
 use rust_decimal::Decimal;
 use tokio::time::sleep;
 use wire::v1;
-use wire::v1::account_service_client::AccountServiceClient;
 use wire::v1::lease_service_client::LeaseServiceClient;
 use wire::v1::order_service_client::OrderServiceClient;
 
@@ -75,10 +74,9 @@ impl<'a> Session<'a> {
             ttl_ms: None,
             request_id: self.nodes.request_id().into(),
         };
-        self.nodes
-            .hedged(async |node| LeaseServiceClient::new(node).renew(request.clone()).await)
-            .await
-            .map(drop)
+        let ask = async |node| LeaseServiceClient::new(node).renew(request.clone()).await;
+        let response = self.nodes.hedged(ask).await;
+        self.record_refusal(response).map(drop)
     }
 
     /// Returns the new token.
@@ -94,7 +92,22 @@ impl<'a> Session<'a> {
             .nodes
             .hedged(async |node| LeaseServiceClient::new(node).acquire(request.clone()).await)
             .await;
-        response.ok().filter(|response| response.acquired)?.lease?.token
+        self.record_refusal(response).ok().filter(|response| response.acquired)?.lease?.token
+    }
+
+    /// Records the answer to a request for the lease if it is a refusal, and returns it.
+    fn record_refusal<T>(&self, response: Result<T, Answer>) -> Result<T, Answer> {
+        if let Err(answer @ Answer::Refused(..)) = &response {
+            self.load.record.lock().refused_leases.push(Request {
+                strategy: self.strategy.into(),
+                cancels: None,
+                places: None,
+                sent_ms: now_ms(),
+                answered_ms: now_ms(),
+                answer: answer.clone(),
+            });
+        }
+        response
     }
 
     /// Returns the strategy's orders that are not closed, and the restored ones in its symbol.
@@ -107,15 +120,7 @@ impl<'a> Session<'a> {
     }
 
     pub(super) async fn position(&mut self) -> Option<Decimal> {
-        let request = v1::PositionsRequest { symbol: self.symbol.into(), ..Default::default() };
-        let response = self
-            .nodes
-            .hedged(async |node| AccountServiceClient::new(node).positions(request.clone()).await)
-            .await;
-
-        let own =
-            response.ok()?.positions.into_iter().filter(|position| position.strategy() == self.strategy);
-        Some(own.map(|position| number(&position.quantity)).sum())
+        reads::position(&mut self.nodes, Some(self.strategy), self.symbol).await
     }
 
     /// Returns a market order. A negative quantity sells.

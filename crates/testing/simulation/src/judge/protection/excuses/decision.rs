@@ -25,7 +25,7 @@ pub(super) fn stand_in(record: &Record, finding: &Finding<'_>) -> Option<bool> {
         other.strategy == stop.strategy && is_open && is_canceled
     });
     let lacks_stop =
-        record.is_bare(&stop.strategy, needed_ms - 1) || (record.is_futures && has_doubtful_stop);
+        record.may_be_bare(&stop.strategy, needed_ms - 1) || (record.is_futures && has_doubtful_stop);
 
     Some(finding.harm == Harm::LateOrder && has_cause && lacks_stop)
 }
@@ -138,13 +138,13 @@ pub(super) fn pending_cancel(record: &Record, finding: &Finding<'_>) -> Option<b
     Some(finding.harm == Harm::LateCancel && was_covered && was_delayed && record.bare_after(order).is_none())
 }
 
-/// Excuses a cancel without a command, unless the bot certainly held its lease at that time.
+/// Excuses a cancel by a dead-man switch, unless the bot certainly held its lease at that time.
 pub(super) fn lost_lease(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     // A cancel that was authorised before the bot returned can still be on its way.
     let mut leases = record.leases.iter().filter(|(strategy, _)| *strategy == finding.subject);
     let is_held =
         leases.any(|(_, time)| (time.start + IN_FLIGHT_MS..time.end - IN_FLIGHT_MS).contains(&finding.at_ms));
-    Some(finding.harm == Harm::LateCancel && !is_held)
+    Some(finding.harm == Harm::LateCancel && record.has_dead_man_switch && !is_held)
 }
 
 /// Excuses the cancel of an order that `tenure stop` has covered, if it left no position bare. Only an outage

@@ -5,37 +5,59 @@ use std::ops::Range;
 use rust_decimal::Decimal;
 
 use super::is_narrow;
-use crate::judge::protection::record::{Act, Answer, Control, NEVER, Record, Request};
-use crate::judge::protection::{Finding, Harm, NOTICE_MS, Obstacle, RECOVERY_MS};
+use crate::judge::protection::record::{Act, Answer, Control, NEVER, Order, Record, Request};
+use crate::judge::protection::{Finding, Harm, IN_FLIGHT_MS, NOTICE_MS, Obstacle, RECOVERY_MS};
 
-/// Excuses the cancel of a Spot stop while a mass cancel without `--keep-stops` was in force.
-pub(super) fn stops_not_kept(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+/// Time that the cluster needs to prove that the exchange never had an order.
+const PROOF_MS: u64 = 24_000;
+
+/// Excuses the cancel of a stop that an operator has asked for: with `--all-stops`, or with `--force`.
+pub(super) fn cancel_on_request(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let mut commands = record.in_force(&finding.subject, finding.at_ms);
-    let is_asked = commands.any(|command| command.act == Act::MassCancel { keeps_stops: false });
-    Some(is_any_cancel(finding.harm) && !record.is_futures && is_asked)
-}
+    let is_of_all = commands.any(|command| command.act == Act::MassCancel { keeps_stops: false });
 
-/// Excuses the cancel of an order after an operator has forced it.
-pub(super) fn forced_cancel(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let forced = Act::ForceCancel(finding.order?.id.clone());
-    let command = record.commands.iter().find(|command| command.act == forced)?;
-    Some(is_any_cancel(finding.harm) && command.sent_ms <= finding.at_ms)
+    let is_forced =
+        record.commands.iter().any(|command| command.act == forced && command.sent_ms <= finding.at_ms);
+    Some(is_any_cancel(finding.harm) && (is_of_all || is_forced))
 }
 
-/// Excuses the cancel of a Spot stop for twice its position or more: its fill would leave an opposite
-/// position that is at least as large.
+/// Excuses the cancel of a Spot stop that would have sold the holdings, and the smaller stop in its place. An
+/// operator has assigned a sale by hand to its position, or it is for twice that position or more.
 pub(super) fn oversized_stop(record: &Record, finding: &Finding<'_>) -> Option<bool> {
-    let position = record.position(&finding.subject, finding.at_ms).abs();
-    let is_oversized = finding.order?.quantity.abs() + record.dust >= position * Decimal::TWO;
-    Some(is_cancel(finding.harm) && finding.harm != Harm::LateCancel && !record.is_futures && is_oversized)
+    let stop = finding.order.filter(|order| order.is_stop && !record.is_futures)?;
+    let position = record.position(&stop.strategy, finding.at_ms).abs();
+
+    let assignment = record.assignment_to(&stop.strategy);
+    let is_resized = |old: &Order| {
+        let is_assigned = assignment
+            .is_some_and(|it| it.sent_ms <= old.closed_ms && old.placed_ms < it.confirmed_ms + IN_FLIGHT_MS);
+        old.strategy == stop.strategy && old.is_canceled && is_assigned && old.quantity.abs() > position
+    };
+    let follows = |old: &Order| (old.closed_ms..=old.closed_ms + IN_FLIGHT_MS).contains(&stop.placed_ms);
+
+    Some(match finding.harm {
+        Harm::LateOrder => record.stops().any(|old| is_resized(old) && follows(old)),
+        Harm::LateCancel => is_resized(stop),
+        Harm::StopCanceled if is_resized(stop) => {
+            record.bare_after(stop).is_some_and(|bare| bare.end - bare.start <= IN_FLIGHT_MS)
+        }
+        harm => is_cancel(harm) && stop.quantity.abs() + record.dust >= position * Decimal::TWO,
+    })
 }
 
 /// Excuses a larger position of the account if a flatten has closed that of one strategy, as it was asked to.
+/// Only a strategy with `long_only = false` can be short beside another.
 pub(super) fn narrow_flatten(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let mut commands = record.in_force(&finding.subject, finding.at_ms);
     let is_asked = commands.any(|command| command.act == Act::Flatten && is_narrow(command));
     let is_closed = record.position(&finding.subject, finding.at_ms).abs() <= record.dust;
-    Some(finding.harm == Harm::PositionEnlarged && is_asked && is_closed)
+    let symbol = record.symbols.get(&finding.subject)?;
+    let has_short = record
+        .symbols
+        .iter()
+        .any(|(other, its_symbol)| its_symbol == symbol && !record.long_only.contains(other));
+    Some(finding.harm == Harm::PositionEnlarged && is_asked && is_closed && has_short)
 }
 
 /// Excuses a flatten on Spot that left a position unprotected for at most [`NOTICE_MS`]. A stop locks the
@@ -47,13 +69,16 @@ pub(super) fn prompt_sale(record: &Record, finding: &Finding<'_>) -> Option<bool
 }
 
 /// Excuses a flatten on Spot that canceled a stop just before an outage that the cluster could not know of,
-/// if the position was sold or protected again within [`RECOVERY_MS`] after the outage.
+/// if the position was sold or protected again within [`RECOVERY_MS`] after the outage. If the outcome of the
+/// sale is unknown, that time begins with its proof.
 pub(super) fn surprised_flatten(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let bare = record.bare_after(finding.order?)?;
     let outages_end_ms = end_of_outages(record, bare.start)?;
 
     let is_surprised = !was_blocked(record, &finding.subject, bare.start..bare.start);
-    let has_recovered = bare.end <= outages_end_ms + RECOVERY_MS;
+    let unproven = record.statuses_in(bare.clone()).take_while(|status| status.shows(&["orders_unresolved"]));
+    let proven_ms = unproven.last().map_or(0, |status| status.answered_ms.min(outages_end_ms + PROOF_MS));
+    let has_recovered = bare.end <= outages_end_ms.max(proven_ms) + RECOVERY_MS;
     Some(finding.harm == Harm::StopCanceledByFlatten && !record.is_futures && is_surprised && has_recovered)
 }
 
@@ -109,6 +134,11 @@ pub(super) fn later_obstacle(record: &Record, finding: &Finding<'_>) -> Option<b
     });
     let is_restored = record.restored_ms.is_some_and(|at_ms| between.contains(&at_ms));
 
+    // So may the owner, by a sale.
+    let is_sold = record.sale_by_hand_of(&finding.subject).is_some_and(|sale| {
+        obstacle == Obstacle::Desk && sale.sold_ms < between.end && between.start <= sale.seen_ms
+    });
+
     let began_by_itself = match obstacle {
         Obstacle::Breaker | Obstacle::TradingBlock => {
             !was_blocked(record, &finding.subject, between.start..finding.at_ms)
@@ -118,7 +148,7 @@ pub(super) fn later_obstacle(record: &Record, finding: &Finding<'_>) -> Option<b
         Obstacle::Desk => has_left_collar(record, finding.request?, &between),
         Obstacle::KillSwitch | Obstacle::Mode | Obstacle::MessageRate => false,
     };
-    Some(is_commanded || is_restored || began_by_itself)
+    Some(is_commanded || is_restored || is_sold || began_by_itself)
 }
 
 /// Returns whether the price collar has refused a request, and the market has jumped in `time`.
@@ -191,7 +221,11 @@ fn was_blocked(record: &Record, strategy: &str, time: Range<u64>) -> bool {
 
     // A cluster that owes cover lets a bot cancel its stop while the breaker is half-open.
     let is_on_trial = record.owes_cover && before.problems.iter().any(|(_, text)| text.contains("half open"));
-    let is_broken = has_lasted("breaker_open", "") && !is_on_trial;
+    // A breaker with another cause has had a trial in between.
+    let mut breakers =
+        before.problems.iter().filter(|(code, text)| code == "breaker_open" && text.contains("is open"));
+    let has_reopened = breakers.any(|breaker| !after.problems.contains(breaker));
+    let is_broken = has_lasted("breaker_open", "") && !is_on_trial && !has_reopened;
 
     is_broken || has_lasted("symbols_closed", &record.symbols[strategy]) || is_closed
 }

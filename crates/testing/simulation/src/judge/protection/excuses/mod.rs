@@ -28,12 +28,11 @@ impl Excuse {
     pub const ALL: &[Self] = &[
         // No harm.
         Self {
-            name: "a mass cancel without --keep-stops cancels stops on Spot",
-            applies: harm::stops_not_kept,
+            name: "an operator canceled the stop with --all-stops or --force",
+            applies: harm::cancel_on_request,
         },
-        Self { name: "an operator canceled the order with --force", applies: harm::forced_cancel },
         Self {
-            name: "a Spot stop would have taken its position further from zero",
+            name: "a Spot stop exceeded its position, and would have sold the holdings",
             applies: harm::oversized_stop,
         },
         Self {
@@ -77,7 +76,7 @@ impl Excuse {
         },
         // Success means done.
         Self {
-            name: "stops stay with --keep-stops, on futures, and with a reported rest",
+            name: "a position that a flatten reported as left keeps its stop",
             applies: success::kept_stop,
         },
         Self {
@@ -116,7 +115,7 @@ impl Excuse {
         Self { name: "`tenure stop` cancels the entries", applies: decision::stopped_entry },
         // Never worse off than alone.
         Self {
-            name: "an operator has tripped the breaker, or changed the desk",
+            name: "an operator has tripped the breaker, changed the desk, or sold by hand",
             applies: alone::operator_acts,
         },
         Self { name: "an unknown outcome adds the time of its proof", applies: alone::awaits_proof },
@@ -124,7 +123,10 @@ impl Excuse {
             name: "an operator's command or a restore admits no stand-in stop",
             applies: alone::no_stand_in,
         },
-        Self { name: "on Spot the cluster never buys, and reports the stop", applies: alone::short_on_spot },
+        Self {
+            name: "with long_only = false the cluster still never buys on Spot, and reports the stop",
+            applies: alone::short_on_spot,
+        },
     ];
 
     /// Returns the first excuse that applies to a finding.

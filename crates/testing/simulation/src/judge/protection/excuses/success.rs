@@ -1,18 +1,14 @@
 //! Excuses for an order that is still open after its cancel was reported as done.
 
 use super::is_narrow;
-use crate::judge::protection::record::{Act, Record};
+use crate::judge::protection::record::Record;
 use crate::judge::protection::{Finding, Harm, IN_FLIGHT_MS};
 
-/// Excuses a stop that stays open after a mass cancel that keeps stops, or after a flatten that has reported
-/// a residual position in its symbol.
+/// Excuses a stop that stays open after a flatten that has reported a residual position in its symbol.
 pub(super) fn kept_stop(record: &Record, finding: &Finding<'_>) -> Option<bool> {
-    let (order, command) = (finding.order?, finding.command?);
-    let is_kept = match command.act {
-        Act::MassCancel { keeps_stops } => keeps_stops || record.is_futures,
-        _ => command.completion.as_ref()?.rests.contains_key(&record.symbols[&order.strategy]),
-    };
-    Some(finding.harm == Harm::OrderLeftOpen && order.is_stop && is_kept)
+    let order = finding.order?;
+    let is_left = finding.command?.completion.as_ref()?.rests.contains_key(&record.symbols[&order.strategy]);
+    Some(finding.harm == Harm::OrderLeftOpen && order.is_stop && is_left)
 }
 
 /// Excuses an order from before a restore that a command for one strategy or trader has left open. The
