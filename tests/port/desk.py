@@ -120,6 +120,9 @@ class Desk(Exchange):
         super().__init__(base_port + 900)
         self.configure(lambda desk: desk["strategies"].update({name: {"accounts": ["main"], "lease": name} for name in ("grid", "other")}))
 
+        # Many tests sell at random, and compare the port's balances with the exchange's.
+        self.configure(lambda desk: desk["accounts"]["main"]["limits"].update(long_only=False))
+
     def command(self, words, *rest):
         return subprocess.run([TENURE, "-o", "json", *words.split(), *rest], env=self.environment, capture_output=True, text=True, timeout=TIMEOUT_S)
 

@@ -145,8 +145,6 @@ class Requests(FuturesScenario):
                 ccxt.binanceusdm().handle_errors(status, "", f"http://{self.port.address}/", "POST", {}, json.dumps(body), body, {}, None)
 
     def test_freqtrades_cancel_waits_for_breaker(self) -> None:
-        self.desk.configure(lambda desk: desk["strategies"]["hedge"].update(protect_positions=True))
-        self.addCleanup(self.desk.configure, lambda desk: desk["strategies"]["hedge"].pop("protect_positions"))
         self.port.holder.stop()
         self.port = Port(self, self.desk, strategy="hedge", flags="--ttl 60s --preset freqtrade")
 

@@ -231,7 +231,8 @@ class TakeOver(StandbyTest):
         self.assertEqual(self.problems("orders_unclaimed"), [])
 
     def test_own_balances_follow_the_log(self):
-        port = Port(self, self.desk, strategy=self.name, flags="--ttl 60s --own-balances")
+        self.configure(limits={"long_only": True})
+        port = Port(self, self.desk, strategy=self.name, flags="--ttl 60s")
         events = Socket(self, port).subscribe()
 
         def balance(asset="BTC", client=port):

@@ -74,8 +74,7 @@ impl LogClock {
 pub fn setup() -> Setup {
     const RULES: &str = "quote = 'USDT'\ntick = '0.01'\nstep = '0.001'\nquantity_min = '0.001'\nquantity_max = '1000'\n\
         notional_min = '1'\norder_types = ['LIMIT']\nreference_price = '100'";
-    const TERMS: &str =
-        "venue = 'sim'\nmode = 'direct'\ntrust_bot_reports = true\nlimits = { quantity_max = '10' }";
+    const TERMS: &str = "venue = 'sim'\nmode = 'direct'\ntrust_bot_reports = true\nlimits = { quantity_max = '10', long_only = false }";
 
     let mut text = "day_offset_minutes = 0\n[venues.sim]\nkind = 'simulated'\n".to_owned();
     for symbol in SYMBOLS {

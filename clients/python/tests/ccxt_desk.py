@@ -35,6 +35,9 @@ class Account:
         if is_futures:
             venue.kind, venue.exchange = "ccxt", "bybit"
             account.futures.CopyFrom(config_pb2.FuturesSettings(position_mode="POSITION_MODE_ONE_WAY", leverage=5, margin_type="MARGIN_TYPE_CROSS"))
+
+        # Most tests sell without having bought.
+        limits = {"long_only": False} | limits
         strategy = config_pb2.Strategy(id=self.name, accounts=[self.name], lease=self.name, limits=config_pb2.Limits(**limits))
 
         configuration = desk.show_desk().configuration

@@ -145,7 +145,7 @@ fn desk_file_of(size: Size, position_max: u32, kind: &str, settings: &str) -> St
     }
     for account in &accounts {
         text += &format!("[accounts.{account}]\nvenue = 'sim'\nmode = 'gateway'\n{settings}");
-        text += &format!("limits = {{ {LIMITS}, position_max = '{position_max}' }}\n");
+        text += &format!("limits = {{ {LIMITS}, position_max = '{position_max}', long_only = false }}\n");
     }
     text += &format!("[strategies.bench]\naccounts = {accounts:?}\nlease = 'bench'\n");
     text

@@ -1,6 +1,6 @@
 //! HTTP requests of a recording for what feature level 8 has added: `stop` and `resume`, declared elections,
-//! and the refusals of the journal's routes. The journal's rows have the exchange's times, so `released_backup`
-//! compares those.
+//! and the refusals of the journal's routes. The journal's rows have the exchange's times, so
+//! `released_backup` compares those.
 
 use serde_json::{Value, json};
 use tests::replay::HttpExchange;

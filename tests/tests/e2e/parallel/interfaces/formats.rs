@@ -183,14 +183,20 @@ impl Printed {
     async fn check(&self, cli: &Cli) -> Result<()> {
         let Self { command, json } = self;
         let found = Self::run(cli, command.clone()).await?.json;
-        first_missing(&found, json).map_or(Ok(()), |what| bail!("{command:?}: {what}"))
+        let mut json = json.clone();
+        forget_wall_times(&mut json);
+        first_missing(&found, &json).map_or(Ok(()), |what| bail!("{command:?}: {what}"))
     }
 }
 
-/// Removes the wall times of orders, which the present leader computes from log time by its own clock.
+/// Removes what the present leader computes by its own clock: the wall times of orders, and whether the
+/// comparison of a balance is recent enough to agree.
 fn forget_wall_times(json: &mut Value) {
-    for order in json.as_array_mut().into_iter().flatten().filter_map(Value::as_object_mut) {
-        order.remove("updated_at");
+    for row in json.as_array_mut().into_iter().flatten().filter_map(Value::as_object_mut) {
+        row.remove("updated_at");
+        if row.get("state").is_some_and(|state| state == "agrees") {
+            row.insert("state".into(), "pending".into());
+        }
     }
 }
 

@@ -77,6 +77,8 @@ fn replies_equal_those_of_releases() {
             recording.active.http.retain(|exchange| exchange.request != "GET /");
             recording.before_init.http.retain(|exchange| exchange.request != "GET /");
 
+            recording.active.http.iter_mut().for_each(|exchange| keep_old_defaults(&mut exchange.body));
+
             let present = replay(&recording).await.with_context(|| file.display().to_string())?;
             let mut differences = compare(&present.before_init, &mut recording.before_init);
             differences.extend(compare(&present.active, &mut recording.active));
@@ -87,6 +89,19 @@ fn replies_equal_those_of_releases() {
         ensure!(compared > 0, "no recordings in {}", directory().display());
         figures::record("recorded_replies", &json!({ "compared": compared }))
     });
+}
+
+/// Takes the changelog's steps for a desk whose bots sell the holdings, and whose reports are only hints.
+fn keep_old_defaults(body: &mut Value) {
+    let accounts = body.pointer_mut("/configuration/accounts").and_then(Value::as_object_mut);
+    for account in accounts.into_iter().flat_map(Map::values_mut) {
+        if account.get("position_mode").is_none() && account.pointer("/limits/long_only").is_none() {
+            account["limits"]["long_only"] = false.into();
+        }
+        if account.get("trust_bot_reports").is_none() {
+            account["trust_bot_reports"] = false.into();
+        }
+    }
 }
 
 /// Returns the directory of all recordings.
@@ -143,6 +158,17 @@ fn correct(present: &HttpExchange, recorded: &mut HttpExchange) {
         recorded.status = 422;
         recorded.response["code"] = 422.into();
         recorded.headers.remove("retry-after");
+    }
+
+    // Up to 0.6.0 no stop of a direct account counted as protective, so a halt took both legs of an OCO list
+    // for entries.
+    if recorded.body["close_position"] == true && recorded.response["flags"] == json!([]) {
+        recorded.response["flags"] = json!(["protective_stop"]);
+    }
+    if recorded.request == "POST /api/v1/trading/strategy:mm/stop"
+        && let Some(count) = recorded.response.pointer_mut("/entries/not_canceled")
+    {
+        *count = count.as_u64().map(|count| count.saturating_sub(2)).into();
     }
 }
 

@@ -1,5 +1,5 @@
-//! The present build restores the backup of each release's trading desk, and finds the desk, its orders, positions
-//! and journal whole.
+//! The present build restores the backup of each release's trading desk, and finds the desk, its orders,
+//! positions and journal whole.
 //!
 //! `cargo xtask fixture N` writes the backup to `tests/fixtures/desks/N`, beside the books that the running
 //! cluster showed at that time (`long/fixture_backup.rs`).

@@ -68,7 +68,7 @@ async fn check_folder(mut folder: SetupFolder) -> Result<()> {
     folder.setup("bot HOME/desk trend --account main -- /bin/true").await?;
     buy_as(&folder, "trend").await?;
     let desk = folder.as_admin("desk show").await?;
-    ensure!(desk["configuration"]["strategies"]["trend"]["protect_positions"] == true, "{desk}");
+    ensure!(desk["configuration"]["strategies"]["trend"]["lease"] == "trend", "{desk}");
 
     folder.setup("account HOME/desk main --symbols ETHUSDT").await?;
     folder.apply().await?;

@@ -124,16 +124,12 @@ fn desk_file_round_trips() {
         let over_http = http::get(cluster.http(3), "/api/v1/config").await?;
         ensure!(serde_json::from_str::<Value>(&over_http.body)? == desk.shown().await?, "{}", over_http.body);
 
-        // The revision is part of the format of the log. A file without the keys of level 7 has the one that
-        // 0.4.0 gives it.
-        let older = EXAMPLE.replace("protect_positions = true", "");
-        let released = desk.apply(&older, &[]).await?.expect(0, "")?.json()?;
-        ensure!(released["revision"] == "e772fbaf232961c76ea8d449e9068da4", "{released}");
-
-        // A file without the keys of feature level 6 has the revision that 0.3.0 gives it.
-        let released = desk.apply(&older.replace("limit_exits = false\n", ""), &[]).await?;
-        let released = released.expect(0, "")?.json()?;
-        ensure!(released["revision"] == "4b6d596432dbaeff7b81a06aa7e6e813", "{released}");
+        // A file that leaves out the safe values, or has a retired key, is the same desk.
+        let older = EXAMPLE
+            .replace("limit_exits = false\n", "")
+            .replace("[strategies.mm]\n", "[strategies.mm]\nprotect_positions = false\n");
+        let applied = desk.apply(&older, &[]).await?.expect(0, "")?.json()?;
+        ensure!(older != EXAMPLE && applied["revision"] == done["revision"], "{applied}");
         Ok(())
     });
 }

@@ -69,6 +69,11 @@ pub(crate) async fn run(orders: usize, kills: usize) -> Result<()> {
     let token = gateway::acquire(&cluster).await?;
     let control = cluster.exchange();
 
+    // Half of the orders sell, also after a lost purchase.
+    let stock =
+        "position adjust --account main --strategy manual --symbol BTCUSDT --by 0.5 --reason stock --yes";
+    cluster.cli().json(&Vec::from_iter(stock.split(' '))).await?;
+
     // The exchange loses answers and requests at random, which leaves orders with an unknown outcome.
     let fault = |act: Value, probability: &str| json!({"on": "request", "match": {"path": "/api/v3/order"}, "count": null, "chance": probability, "do": act});
     let faults = [

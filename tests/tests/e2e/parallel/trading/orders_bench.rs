@@ -56,7 +56,7 @@ fn bench_does_not_change_existing_desk() {
             [&["bench", "orders", "--duration", "1s", "--account", account], &terms[..]].concat()
         };
         // An order that is authorised there could not be taken back.
-        cli.run_json(&bench_on("bots")).await?.expect(2, "ACCOUNT_MODE")?;
+        cli.run_json(&bench_on("main")).await?.expect(2, "ACCOUNT_MODE")?;
         cli.run_json(&bench_on("none")).await?.expect(3, "UNKNOWN_NAME")?;
         ensure!(show().await? == before, "the configuration was changed");
         ensure!(

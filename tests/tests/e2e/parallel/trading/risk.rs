@@ -41,22 +41,19 @@ fn problem<'a>(status: &'a Value, code: &str) -> Option<&'a Value> {
     status["problems"].as_array()?.iter().find(|problem| problem["code"] == code)
 }
 
-/// A limit refuses the stop of a position. The warning, the refusal and the problem must lead to `limit_exits
-/// = false`, which lets it pass.
+/// A limit refuses the stop of a position. The refusal and the problem must lead to `limit_exits`, without
+/// which it passes.
 #[test]
 fn refused_exit_names_its_way_out() {
     suite::parallel(async {
         let (_desk, trader) = open().await?;
-        let applied = limit_strategy(&trader, toml::toml! { notional_max = "100" }).await?;
-        ensure!(applied.stderr.contains("strategies.manual.limits: limit_exits is not set"), "{applied:?}");
+        limit_strategy(&trader, toml::toml! { notional_max = "100" limit_exits = true }).await?;
 
         let refused = trader.submit(STOP).await?.expect(8, "LIMIT")?;
         ensure!(refused.stderr.contains("limit_exits = false"), "{refused:?}");
         trader.wait_for("status", |status| problem(status, "exit_refused").is_some()).await?;
 
-        let applied =
-            limit_strategy(&trader, toml::toml! { notional_max = "100" limit_exits = false }).await?;
-        ensure!(!applied.stderr.contains("strategies.manual"), "{applied:?}");
+        limit_strategy(&trader, toml::toml! { notional_max = "100" }).await?;
         trader.wait_for("status", |status| problem(status, "exit_refused").is_none()).await?;
         trader.place(STOP, "OPEN").await.map(drop)
     });
@@ -92,7 +89,7 @@ fn only_force_cancels_a_needed_stop() {
         trader.run("kill-switch engage --yes").await?;
 
         // The stop is the newer order, so its refusal comes first.
-        let cancel_all = format!("order cancel --all --strategy manual {}", trader.lease());
+        let cancel_all = format!("order cancel --all --all-stops --strategy manual {}", trader.lease());
         let refused = trader.attempt(&cancel_all).await?;
         ensure!(refused.stderr.contains(&format!("order cancel {stop} --force")), "{refused:?}");
         trader.wait_status(bid, "CANCELED").await?;
@@ -153,23 +150,21 @@ fn crashes_under_exec_lose_the_orders() {
     suite::parallel(async {
         let (_desk, trader) = open().await?;
         let cancel_after = |desk: &mut _| set_for_strategy(desk, "cancel_after_lease_loss_ms", 5_000.into());
-        let applied = change_desk(&trader, cancel_after).await?;
-        ensure!(applied.stderr.contains("set keep_stops = true"), "{applied:?}");
+        change_desk(&trader, cancel_after).await?;
 
-        let stop = trader.place(STOP, "OPEN").await?;
+        let (bid, stop) = (trader.place(BID, "OPEN").await?, trader.place(STOP, "OPEN").await?);
         let token = trader.run("lease get manual").await?["token"].clone();
         trader.run(&format!("lease release manual --holder manual --token {token}")).await?;
 
         // The lease is never free for as long as the delay, so only the mark of a failure can end the order.
-        tests::wait::until(std::time::Duration::from_secs(60), "the cancel of the stop", || async {
+        tests::wait::until(std::time::Duration::from_secs(60), "the cancel of the bid", || async {
             trader.cli.run(&["lease", "exec", "manual", "--", "false"]).await?;
-            Ok((trader.get(stop).await?["status"] == "CANCELED").then_some(()))
+            Ok((trader.get(bid).await?["status"] == "CANCELED").then_some(()))
         })
         .await?;
 
-        trader.wait_for("status", |status| problem(status, "stop_canceled").is_some()).await?;
-        let audit = trader.run("audit list").await?.to_string();
-        ensure!(audit.contains("1 protective stops"), "{audit}");
+        let stop = trader.get(stop).await?;
+        ensure!(stop["status"] == "OPEN", "{stop}");
         Ok(())
     });
 }
