@@ -20,6 +20,7 @@ const states = () => rows(page, "Accounts", "Account", "State");
 
 before(async () => {
   [cluster, browser] = await Promise.all([Cluster.start(), launch()]);
+  await cluster.configure((desk) => (desk.accounts.main.limits.long_only = false));
   manual = await cluster.acquire("manual", MARKUP);
   filled = await cluster.place(manual, { type: "MARKET", quantity: "0.12345" }, "FILLED");
   await cluster.place(manual, { price: "57000.01" }, "OPEN");

@@ -131,6 +131,10 @@ class Desk(Exchange):
         assert ran.returncode == 0, ran
         return json.loads(ran.stdout)
 
+    def stand_ins(self):
+        """Returns the ids of the stops that the cluster has placed, because it had refused an order of the bot."""
+        return {order_id for order_id, order in self.orders().items() if order["algorithm"] == "stand-in"}
+
     def configure(self, change, node=1):
         configuration = http("GET", self.base_port + 100 * node + 80, "api/v1/config")["configuration"]
         change(configuration)

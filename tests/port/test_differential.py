@@ -96,6 +96,8 @@ class Differential(DeskTest):
         for exchange in (self.desk, self.twin):
             exchange.control("settings", {"weight_per_minute": 1_000_000})
         self.port, self.direct = Side(self, Port(self, self.desk)), Side(self, self.twin.client())
+        # A short position gets no stand-in stop, which the exchange alone would lack.
+        self.desk.run("position adjust --account main --strategy grid --symbol BTCUSDT --by -0.5 --reason test --yes")
         # A trade sets the last price, by which stop orders are checked.
         for side in (self.port, self.direct):
             side.send("POST order", {**MARKET, "newClientOrderId": "first"})

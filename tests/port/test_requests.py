@@ -176,12 +176,15 @@ class Requests(DeskTest):
         self.assertEqual(stream.executions(2), ["NEW NEW", "TRADE FILLED"])
 
     def test_test_order_meets_the_desk(self):
-        before = self.desk.orders(), self.desk.placed()
+        def orders():
+            return self.desk.orders().keys() - self.desk.stand_ins(), [order for order in self.desk.placed() if "STOP" not in order["type"]]
+
+        before = orders()
         self.assertEqual(self.port.ok("POST order/test", MARKET), {})
         self.assert_refused(self.port.send("POST order/test", RESTING, quantity="5"), -2010, "tenure: LIMIT: notional_max")
         with self.desk.switched("kill-switch engage --yes", "kill-switch release"):
             self.assert_refused(Socket(self, self.port).send("order.test", RESTING), -1008, "KILLED")
-        self.assertEqual((self.desk.orders(), self.desk.placed()), before)
+        self.assertEqual(orders(), before)
 
     def test_undelivered_answer_is_given_again(self):
         mine, before = {**MARKET, "newClientOrderId": "undelivered"}, len(self.desk.placed())

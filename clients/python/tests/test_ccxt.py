@@ -585,7 +585,7 @@ def test_sale_is_sent_as_cut(new_account, server):
     account = new_account(long_only=True)
     strategy = account.strategy()
     fill = tenure.Fill(trade_id="1", quantity=Decimal("0.01"), price=Decimal(60000), commission=Decimal("0.001"), commission_asset="BTC")
-    strategy.report(strategy.authorize("BUY", SPOT, "0.01"), venue_order_id="1", fills=[fill], ended="FILLED")
+    strategy.report(strategy.authorize("BUY", SPOT, "0.01"), venue_order_id="1", fills=[fill])
 
     account.bot(server).create_market_sell_order(SPOT, 0.01)
     assert [order.quantity for order in server.orders] == [Decimal("0.009")]

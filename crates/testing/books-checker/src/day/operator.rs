@@ -184,15 +184,16 @@ impl Day {
 
     /// Assigns the orders one by one. The journal also lists those that are assigned already, which are
     /// refused.
-    async fn assign_each_order(&self, request: v1::AssignRequest) -> Result<(), Status> {
+    async fn assign_each_order(&mut self, request: v1::AssignRequest) -> Result<(), Status> {
         let mut rows = self.cluster.journal().await;
         rows.retain(|row| row.kind == "trade" && row.symbol() == request.symbol && row.strategy.is_none());
 
         for order in std::collections::BTreeSet::from_iter(rows.iter().filter_map(|row| row.order_id)) {
             let of_order = v1::AssignRequest { order_ids: vec![order], ..request.clone() };
             match self.cluster.accounts().assign(Request::new(of_order)).await {
+                Ok(_) => self.judge.owners.note_assignment(order),
                 Err(refusal) if refusal.code() != tonic::Code::FailedPrecondition => return Err(refusal),
-                _ => {}
+                Err(_) => {}
             }
         }
         Ok(())

@@ -107,7 +107,13 @@ impl Fetched {
     /// Fails unless the route still returns all of this.
     async fn check(&self, node: &NodeFile) -> Result<()> {
         let found = Self::get(node, self.path.clone()).await?.json;
-        first_missing(&found, &self.json).map_or(Ok(()), |what| bail!("{}: {what}", self.path))
+
+        // The revision of a desk changes when an upgrade writes the safe values into it.
+        let mut recorded = self.json.clone();
+        if let Some(fields) = recorded.as_object_mut() {
+            fields.remove("revision");
+        }
+        first_missing(&found, &recorded).map_or(Ok(()), |what| bail!("{}: {what}", self.path))
     }
 }
 

@@ -69,10 +69,7 @@ pub(crate) async fn run(orders: usize, kills: usize) -> Result<()> {
     let token = gateway::acquire(&cluster).await?;
     let control = cluster.exchange();
 
-    // Half of the orders sell, also after a lost purchase.
-    let stock =
-        "position adjust --account main --strategy manual --symbol BTCUSDT --by 0.5 --reason stock --yes";
-    cluster.cli().json(&Vec::from_iter(stock.split(' '))).await?;
+    give_coins(&cluster).await?;
 
     // The exchange loses answers and requests at random, which leaves orders with an unknown outcome.
     let fault = |act: Value, probability: &str| json!({"on": "request", "match": {"path": "/api/v3/order"}, "count": null, "chance": probability, "do": act});
@@ -134,6 +131,13 @@ async fn submit(cluster: &Cluster, token: u64, number: usize) -> Result<()> {
         cancel(cluster, token, id).await;
     }
     Ok(())
+}
+
+/// Gives the strategy coins, because half of the orders of [`place`] sell, also after a lost purchase.
+pub(crate) async fn give_coins(cluster: &Cluster) -> Result<()> {
+    let adjust =
+        "position adjust --account main --strategy manual --symbol BTCUSDT --by 0.5 --reason stock --yes";
+    cluster.cli().json(&Vec::from_iter(adjust.split(' '))).await.map(drop)
 }
 
 /// Submits an order under one key until the log has authorised it, and returns its id. Even numbers buy, and

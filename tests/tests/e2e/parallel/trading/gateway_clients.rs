@@ -18,7 +18,7 @@ use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 use tokio::time::timeout;
 
-use super::gateway::{cancel, place};
+use super::gateway::{cancel, give_coins, place};
 
 /// Number of seeds for the exchange in a whole run. Each gives other prices and other lost answers. A
 /// standard run applies [`suite::rounds`] twice, and uses two.
@@ -52,6 +52,7 @@ async fn trade(python: &OsStr, seed: u64) -> Result<Value> {
     let exchange = Exchange::start_seeded(seed).await?;
     let mut cluster = gateway::cluster_at(format!("http://{}", exchange.address())).await?;
     let token = gateway::acquire(&cluster).await?;
+    give_coins(&cluster).await?;
     gateway::wait_settled(&cluster).await?;
 
     let lost = |act: Value| json!({"on": "request", "match": {"path": "/api/v3/order"}, "count": null, "chance": "0.05", "do": act});

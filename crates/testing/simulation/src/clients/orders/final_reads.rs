@@ -44,7 +44,7 @@ pub(super) async fn look(load: &Arc<SpotLoad>, mut random: StdRng) {
     }
 
     // The state that the cluster has kept, read before the reports below can repair it.
-    let kept = listing_of_all(&mut caller).await;
+    let mut kept = listing_of_all(&mut caller).await;
     // Any node may answer, so a difference names node 0.
     compare(load, 0, caller.call_until_answered(reads::configuration()).await);
     let switches = switched(caller.call_until_answered(reads::switches()).await);
@@ -83,6 +83,12 @@ pub(super) async fn look(load: &Arc<SpotLoad>, mut random: StdRng) {
     let state = state_keys(&mut caller, leases.collect()).await;
 
     let (ledger, ends) = ledger_and_listings(load, &mut caller).await;
+
+    // The cluster can have placed a stand-in stop since the first listing.
+    for (id, order) in listing_of_all(&mut caller).await.into_iter().filter(|(_, it)| it.is_of_cluster()) {
+        kept.entry(id).or_insert(order);
+    }
+
     let breaker_turned = breaker_turned(&mut caller).await;
     let positions = positions(load, &mut caller).await;
     let mut rounded_balance = None;

@@ -41,8 +41,8 @@ pub(super) fn examine(record: &Record, desk: &DeskConfiguration) -> Vec<OrderVio
 
 /// Returns the orders at the exchange that the log has not authorised with these terms and for this time.
 fn unauthorized_orders(record: &Record, desk: &DeskConfiguration) -> Vec<OrderViolation> {
-    let kept = record.late_stand_ins().chain(record.kept.values());
-    let kept = BTreeMap::from_iter(kept.map(|shown| (shown.client_order_id.as_str(), shown)));
+    let kept: BTreeMap<&str, &OrderView> =
+        record.kept.values().map(|shown| (shown.client_order_id.as_str(), shown)).collect();
 
     let mut violations = Vec::new();
     for entered in &record.ledger.orders {

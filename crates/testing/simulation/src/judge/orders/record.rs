@@ -440,13 +440,6 @@ impl Record {
         for order in self.asked.iter().filter_map(|asked| asked.got.answer()) {
             orders.entry(order.shown.id).or_insert_with(|| order.shown.clone());
         }
-        orders.extend(self.late_stand_ins().map(|order| (order.id, order.clone())));
         orders
-    }
-
-    /// Returns the stops that the cluster has placed after [`Record::kept`] was read.
-    pub fn late_stand_ins(&self) -> impl Iterator<Item = &OrderView> {
-        let at_the_end = self.ends.iter().flat_map(|(_, listing)| listing.values());
-        at_the_end.filter(|order| order.is_of_cluster() && !self.kept.contains_key(&order.id))
     }
 }
