@@ -121,7 +121,7 @@ class Scenario(DeskTest):
         self.assertEqual(self.purchases(), wanted)
 
     def open_ids(self):
-        return [order_id for order_id, order in self.desk.orders().items() if order["status"] == "OPEN"]
+        return [order_id for order_id, order in self.desk.orders().items() if order["status"] == "OPEN" and order["algorithm"] != "stand-in"]
 
     def wait_denied(self):
         """Waits until the newest order is one that was denied after this call."""

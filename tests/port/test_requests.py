@@ -50,6 +50,12 @@ class Proxy(BaseHTTPRequestHandler):
 class Requests(DeskTest):
     def setUp(self):
         super().setUp()
+
+        # A position that an earlier test has left could get a stand-in stop at any moment.
+        for position in self.desk.run("position list --strategy grid"):
+            if quantity := Decimal(position["quantity"]):
+                self.desk.run(f"position adjust --account main --strategy grid --symbol {position['symbol']} --by {-quantity} --reason test --yes")
+        eventually(lambda: all(self.desk.orders()[order_id]["status"] not in ("SUBMITTING", "OPEN", "PENDING_CANCEL") for order_id in self.desk.stand_ins()))
         self.port = Port(self, self.desk)
 
     def tearDown(self):
@@ -176,15 +182,12 @@ class Requests(DeskTest):
         self.assertEqual(stream.executions(2), ["NEW NEW", "TRADE FILLED"])
 
     def test_test_order_meets_the_desk(self):
-        def orders():
-            return self.desk.orders().keys() - self.desk.stand_ins(), [order for order in self.desk.placed() if "STOP" not in order["type"]]
-
-        before = orders()
+        before = self.desk.orders(), self.desk.placed()
         self.assertEqual(self.port.ok("POST order/test", MARKET), {})
         self.assert_refused(self.port.send("POST order/test", RESTING, quantity="5"), -2010, "tenure: LIMIT: notional_max")
         with self.desk.switched("kill-switch engage --yes", "kill-switch release"):
             self.assert_refused(Socket(self, self.port).send("order.test", RESTING), -1008, "KILLED")
-        self.assertEqual(orders(), before)
+        self.assertEqual((self.desk.orders(), self.desk.placed()), before)
 
     def test_undelivered_answer_is_given_again(self):
         mine, before = {**MARKET, "newClientOrderId": "undelivered"}, len(self.desk.placed())
