@@ -54,8 +54,10 @@ class Requests(DeskTest):
         # A position that an earlier test has left could get a stand-in stop at any moment.
         for position in self.desk.run("position list --strategy grid"):
             if quantity := Decimal(position["quantity"]):
-                self.desk.run(f"position adjust --account main --strategy grid --symbol {position['symbol']} --by {-quantity} --reason test --yes")
-        eventually(lambda: all(self.desk.orders()[order_id]["status"] not in ("SUBMITTING", "OPEN", "PENDING_CANCEL") for order_id in self.desk.stand_ins()))
+                of_grid = f"--account main --strategy grid --symbol {position['symbol']}"
+                self.desk.run(f"position adjust {of_grid} --by {-quantity} --reason test --yes")
+        unfinished = ("SUBMITTING", "OPEN", "PENDING_CANCEL")
+        eventually(lambda: all(self.desk.orders()[order_id]["status"] not in unfinished for order_id in self.desk.stand_ins()))
         self.port = Port(self, self.desk)
 
     def tearDown(self):
