@@ -396,7 +396,7 @@ proptest! {
         level in select(vec![FeatureLevel::UNRECORDED, FeatureLevel::NEWEST]),
     ) {
         let limits = Limits { long_only: Some(false), ..Limits::default() };
- let mut logs = [Log::new(limits.clone()), Log::new(limits)];
+        let mut logs = [Log::new(limits.clone()), Log::new(limits)];
         for log in &mut logs {
             log.apply(Action::RaiseLevel { level, audit: audit() });
             for (key, side) in [("a", Side::Buy), ("b", Side::Sell)] {

@@ -179,21 +179,21 @@ async fn shortage_traps_nobody_in_any_form() {
 
 #[tokio::test(start_paused = true)]
 async fn runaway_bot_leaves_reserve_to_others() {
-    for shortage in [Shortage::Memory, Shortage::Disk] {
+    // The memory has 1 MiB for exits, and half of that holds 150 orders. The disk has a quarter of its reserve
+    // and of the 2 MiB of ballast that the log has given up.
+    for (shortage, orders_max) in [(Shortage::Memory, 150), (Shortage::Disk, 226)] {
         let desk = Desk::short_of(shortage).await;
         let token = desk.token;
         let sale = |number| limit_order(number, token, Side::Sell, "0.001");
         let named = || Vec::from_iter(desk.cluster.replica(1).status().without_room);
         assert_eq!(named(), []);
 
-        // Both reserves have 1 MiB for exits, and half of that holds 150 orders. That of the disk grows by
-        // the ballast that the log has given up.
         let mut placed = 0;
-        while desk.passes(OrderAction::Submit(sale(100 + placed))).await {
+        while desk.passes(OrderAction::Submit(sale(1000 + placed))).await {
             placed += 1;
-            assert!(placed < 900, "{shortage:?}");
+            assert!(placed <= orders_max, "{shortage:?}");
         }
-        assert!(placed >= 148 && (placed <= 150 || shortage == Shortage::Disk), "{shortage:?}: {placed}");
+        assert!(placed >= orders_max - 2, "{shortage:?}: {placed}");
         assert_eq!(named(), [name("maker")]);
 
         // It keeps its stop, and can still place another.

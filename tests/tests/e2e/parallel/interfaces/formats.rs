@@ -107,13 +107,7 @@ impl Fetched {
     /// Fails unless the route still returns all of this.
     async fn check(&self, node: &NodeFile) -> Result<()> {
         let found = Self::get(node, self.path.clone()).await?.json;
-
-        // The revision of a desk changes when an upgrade writes the safe values into it.
-        let mut recorded = self.json.clone();
-        if let Some(fields) = recorded.as_object_mut() {
-            fields.remove("revision");
-        }
-        first_missing(&found, &recorded).map_or(Ok(()), |what| bail!("{}: {what}", self.path))
+        first_missing(&found, &self.json).map_or(Ok(()), |what| bail!("{}: {what}", self.path))
     }
 }
 
@@ -178,13 +172,6 @@ impl Printed {
         self
     }
 
-    /// Removes the revision of a desk, which changes when an upgrade writes the safe values into it.
-    fn forget_revision(&mut self) {
-        if let Some(shown) = self.json.as_object_mut().filter(|shown| shown.contains_key("configuration")) {
-            shown.remove("revision");
-        }
-    }
-
     /// Fails unless the command still prints all of this.
     async fn check(&self, cli: &Cli) -> Result<()> {
         let Self { command, json } = self;
@@ -192,6 +179,13 @@ impl Printed {
         let mut json = json.clone();
         forget_wall_times(&mut json);
         first_missing(&found, &json).map_or(Ok(()), |what| bail!("{command:?}: {what}"))
+    }
+}
+
+/// Removes the revision of a desk, which changes when an upgrade writes the safe values into it.
+fn forget_revision(json: &mut Value) {
+    if let Some(fields) = json.as_object_mut() {
+        fields.remove("revision");
     }
 }
 
@@ -267,7 +261,7 @@ fn day_counters_survive_the_upgrade() {
         for format in std::fs::read_dir(directory())? {
             let format = format?.path();
             let Some(day) = read_expected(&format)?.day else { continue };
-            let kept = check_day(&format, &day, faketime.clone()).await;
+            let kept = check_day(&format, day, faketime.clone()).await;
             kept.with_context(|| format.display().to_string())?;
             compared += 1;
         }
@@ -310,7 +304,8 @@ async fn check_opens(format: &Path, unused: Option<&str>) -> Result<()> {
     check_data(&node, &mut expected).await.context("after a restart of the present build")?;
 
     finish_upgrade(&node).await?;
-    expected.commands.iter_mut().for_each(Printed::forget_revision);
+    expected.commands.iter_mut().for_each(|printed| forget_revision(&mut printed.json));
+    expected.routes.iter_mut().for_each(|route| forget_revision(&mut route.json));
     let node = node.kill().await?.start().await?;
     check_data(&node, &mut expected).await.context("at the newest feature level")?;
     ensure!(read_all(&data, &expected.sealed)? == sealed, "sealed files changed");
@@ -321,7 +316,7 @@ async fn check_opens(format: &Path, unused: Option<&str>) -> Result<()> {
 
 /// Opens a fixture with the wall clock set back to its trading day, and checks the use of its limits at both
 /// levels.
-async fn check_day(format: &Path, day: &TradingDay, faketime: OsString) -> Result<()> {
+async fn check_day(format: &Path, mut day: TradingDay, faketime: OsString) -> Result<()> {
     let ports = Ports::claim()?;
     let parent = tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?;
     let mut file = NodeFile::new(1, unpack(format, parent.path())?, ports.base + 101);
@@ -340,6 +335,7 @@ async fn check_day(format: &Path, day: &TradingDay, faketime: OsString) -> Resul
     day.check(&node.file).await?;
 
     finish_upgrade(&node).await?;
+    day.routes.iter_mut().for_each(|route| forget_revision(&mut route.json));
     day.check(&node.file).await.context("at the newest feature level")?;
 
     let node = node.kill().await?.start().await?;

@@ -69,6 +69,7 @@ async fn check_folder(mut folder: SetupFolder) -> Result<()> {
     buy_as(&folder, "trend").await?;
     let desk = folder.as_admin("desk show").await?;
     ensure!(desk["configuration"]["strategies"]["trend"]["lease"] == "trend", "{desk}");
+    ensure!(desk["configuration"]["accounts"]["main"]["limits"]["long_only"] == true, "{desk}");
 
     folder.setup("account HOME/desk main --symbols ETHUSDT").await?;
     folder.apply().await?;

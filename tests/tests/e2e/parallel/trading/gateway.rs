@@ -67,9 +67,8 @@ pub(crate) async fn run(orders: usize, kills: usize) -> Result<()> {
     let options = Options { with_desk: true, environment, ..Options::default() };
     let cluster = Cluster::start_with(options).await?;
     let token = gateway::acquire(&cluster).await?;
-    let control = cluster.exchange();
-
     give_coins(&cluster).await?;
+    let control = cluster.exchange();
 
     // The exchange loses answers and requests at random, which leaves orders with an unknown outcome.
     let fault = |act: Value, probability: &str| json!({"on": "request", "match": {"path": "/api/v3/order"}, "count": null, "chance": probability, "do": act});
