@@ -45,7 +45,10 @@ pub fn locate(config: &mut Config, file: &Path) {
 
     for secret in unreadable {
         let found = match &*secret {
-            Secret::Env(name) => environment.get(name).map(|value| Secret::Fetched(Fetched(value.clone()))),
+            Secret::Env(name) => {
+                let of_unit = || variable_in(&is_of_unit.then(unit)??, name);
+                environment.get(name).cloned().or_else(of_unit).map(|value| Secret::Fetched(Fetched(value)))
+            }
             Secret::Credential(name) => match environment.get(CREDENTIALS_DIRECTORY) {
                 Some(directory) => Some(Secret::File(Path::new(directory).join(name))),
                 None if is_of_unit => credential_of_unit(name),
@@ -73,8 +76,7 @@ fn node_environment(directory: &Path) -> Option<BTreeMap<String, String>> {
 
 /// Returns a credential of a node that is down. systemd has removed its copy then.
 fn credential_of_unit(name: &str) -> Option<Secret> {
-    let unit = output_of(Command::new("systemctl").args(["cat", UNIT]))?;
-    match source_in(&unit, name)? {
+    match source_in(&unit()?, name)? {
         Source::Plain(path) => Some(Secret::File(path)),
         Source::Encrypted(path) => {
             let mut decrypt = Command::new("systemd-creds");
@@ -101,6 +103,27 @@ fn source_in(unit: &str, name: &str) -> Option<Source> {
     })
 }
 
+/// Returns the value that a unit gives a variable. The last one counts, and that of a file overrules the
+/// unit's own.
+fn variable_in(unit: &str, name: &str) -> Option<String> {
+    let values_of =
+        |setting: &'static str| unit.lines().filter_map(move |line| line.trim().strip_prefix(setting));
+    let paths = values_of("EnvironmentFile=").map(|path| path.trim_start_matches('-'));
+    let files = Vec::from_iter(paths.filter_map(|path| std::fs::read_to_string(path).ok()));
+
+    let own = values_of("Environment=").flat_map(str::split_whitespace);
+    own.chain(files.iter().flat_map(|file| file.lines())).rev().find_map(|assignment| {
+        let unquoted = |text: &str| text.trim().trim_matches(['"', '\'']).to_owned();
+        let (variable, value) = assignment.split_once('=')?;
+        (unquoted(variable) == name).then(|| unquoted(value))
+    })
+}
+
+/// Returns the text of the node's unit, with its drop-ins.
+fn unit() -> Option<String> {
+    output_of(Command::new("systemctl").args(["cat", UNIT]))
+}
+
 fn output_of(command: &mut Command) -> Option<String> {
     let output = command.output().ok().filter(|output| output.status.success())?;
     String::from_utf8(output.stdout).ok()
@@ -121,6 +144,19 @@ mod tests {
         assert_eq!(source_in(unit, "stored"), Some(Source::Plain("/etc/credstore/stored".into())));
         assert_eq!(source_in(unit, "secret"), Some(Source::Encrypted("/secret.cred".into())));
         assert_eq!(source_in(unit, "gone"), None);
+    }
+
+    #[test]
+    fn file_overrules_variable_of_unit() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, "# KEY=gone\nKEY = 'new'\n").unwrap();
+        let unit = format!(
+            "[Service]\nEnvironmentFile=-{}\nEnvironment=KEY=old \"SECRET=a=\"\n",
+            file.path().display()
+        );
+
+        let found = ["KEY", "SECRET", "OTHER"].map(|name| variable_in(&unit, name));
+        assert_eq!(found, [Some("new".into()), Some("a=".into()), None]);
     }
 
     #[test]
