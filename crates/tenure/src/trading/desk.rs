@@ -156,10 +156,9 @@ async fn apply(client: &Client, arguments: Apply, format: Format) -> Result<()> 
         return Err(conflict.into());
     }
 
-    file.warnings()
-        .into_iter()
-        .chain(file.desk.retired_keys().iter().chain(&tried.warnings).map(|warning| file.located(warning)))
-        .for_each(output::warn);
+    for warning in file.desk.retired_keys().iter().chain(&tried.warnings) {
+        output::warn(file.located(warning));
+    }
     if dry_run {
         return print(format, &Applied::new(tried, true));
     }

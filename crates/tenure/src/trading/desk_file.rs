@@ -13,7 +13,6 @@ use setup::desk_file::{TRACKS, tracked_revision};
 use tenure_json::config::Shown;
 use tenure_json::desk::Desk;
 use toml::de::{DeTable, DeValue};
-use wire::v1;
 
 const NEXT: &str = "tenure desk schema";
 
@@ -102,25 +101,6 @@ impl DeskFile {
         opened.write_all_at(applied.as_bytes(), (line_at + TRACKS.len()) as u64)
     }
 
-    /// Returns warnings about settings that are valid but probably typing errors.
-    pub fn warnings(&self) -> Vec<String> {
-        let desk: v1::Configuration = self.desk.clone().into();
-
-        // A direct account needs no adapter, so the cluster accepts any kind for it.
-        let kinds = domain::VenueKind::KNOWN.map(|(kind, _)| kind);
-        let unknown = desk
-            .venues
-            .iter()
-            .filter(|venue| venue.exchange.is_empty())
-            .filter(|venue| !kinds.iter().any(|kind| kind.eq_ignore_ascii_case(&venue.kind)));
-        let warning = |venue: &v1::Venue| {
-            let known = kinds.join(", ") + ", and ccxt with an exchange";
-            let kind = &venue.kind;
-            self.located(&format!("venues.{}.kind: no adapter for {kind:?}; supported: {known}", venue.id))
-        };
-        unknown.map(warning).collect()
-    }
-
     /// Returns the errors that the service found, each with its line in the file.
     pub fn wrong(&self, problems: &[String]) -> Failure {
         let lines = Vec::from_iter(problems.iter().map(|problem| self.located(problem)));
@@ -197,20 +177,6 @@ mod tests {
         ] {
             assert_eq!(line_of(text, problem), line, "{problem}");
         }
-    }
-
-    #[test]
-    fn unknown_venue_kind_warns() {
-        let file = |text: &str| DeskFile {
-            name: "desk.toml".into(),
-            text: text.into(),
-            desk: toml::from_str(text).unwrap(),
-        };
-        assert_eq!(file(EXAMPLE).warnings(), Vec::<String>::new());
-        let slip =
-            "day_offset_minutes = 0\naccounts = {}\nstrategies = {}\n[venues.sim]\nkind = \"binance-sopt\"\n";
-        let [warning] = &file(slip).warnings()[..] else { panic!("one") };
-        assert!(warning.starts_with("desk.toml:5: venues.sim.kind: no adapter for"), "{warning}");
     }
 
     fn keys(value: &toml::Value, all: &mut BTreeSet<String>) {
