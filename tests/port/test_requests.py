@@ -52,10 +52,10 @@ class Requests(DeskTest):
         super().setUp()
 
         # A position that an earlier test has left could get a stand-in stop at any moment.
-        for position in self.desk.run("position list --strategy grid"):
-            if quantity := Decimal(position["quantity"]):
-                of_grid = f"--account main --strategy grid --symbol {position['symbol']}"
-                self.desk.run(f"position adjust {of_grid} --by {-quantity} --reason test --yes")
+        for position in self.desk.run("position list"):
+            if position["strategy"] and (quantity := Decimal(position["quantity"])):
+                named = f"--account main --strategy {position['strategy']} --symbol {position['symbol']}"
+                self.desk.run(f"position adjust {named} --by {-quantity} --reason test --yes")
         unfinished = ("SUBMITTING", "OPEN", "PENDING_CANCEL")
         eventually(lambda: all(self.desk.orders()[order_id]["status"] not in unfinished for order_id in self.desk.stand_ins()))
         self.port = Port(self, self.desk)
@@ -497,6 +497,17 @@ class Requests(DeskTest):
             self.assertEqual(answer.headers["X-MBX-USED-WEIGHT-1M"], str(PUBLIC_WEIGHT_MAX - 1))
         # The pause lasts until the minute ends, which may be at once.
         eventually(lambda: port.raw("GET", f"/api/v3/ping?used={PUBLIC_WEIGHT_MAX}", headers=GZIP).status == 429)
+
+    def test_refused_read_brings_stand_in(self):
+        port = self.echoing_port()
+        port.ok("POST order", MARKET)
+        stop = port.ok("POST order", {**MARKET, "side": "SELL", "type": "STOP_LOSS", "stopPrice": "50000"})
+        earlier = self.desk.stand_ins()
+        port.ok("DELETE order", {"symbol": "BTCUSDT", "orderId": stop["orderId"]})
+
+        eventually(lambda: port.raw("GET", f"/api/v3/ping?used={PUBLIC_WEIGHT_MAX}", headers=GZIP).status == 429)
+        (stand_in,) = eventually(lambda: self.desk.stand_ins() - earlier or False)
+        self.assertEqual(self.desk.orders()[stand_in]["stop_price"], "50000")
 
     def test_market_stream_is_copied(self):
         with self.port.open("/stream?streams=btcusdt@trade") as stream:

@@ -20,6 +20,9 @@ pub enum BotAction {
     /// Makes an order unclaimed whose answer has never reached the bot of this grant. Answers as a renewal
     /// does.
     Disown { lease: LeaseName, token: Token, order: OrderId },
+    /// Records that the exchange port has refused a read of this grant's bot, which may then be late with its
+    /// stops. Answers as a renewal does.
+    NoteHeldBack { lease: LeaseName, token: Token },
     /// Records that the bot of this grant has started or stopped working. Answers whether that was news.
     NoteProgress { lease: LeaseName, token: Token, progress: Progress },
 }
@@ -53,7 +56,9 @@ impl BotAction {
             }
             Self::HandOver { lease, audit, .. } => lease.as_str().len() + audit.bytes(),
             Self::Acknowledge { audit, .. } => audit.bytes(),
-            Self::Disown { lease, .. } | Self::NoteProgress { lease, .. } => lease.as_str().len(),
+            Self::Disown { lease, .. }
+            | Self::NoteHeldBack { lease, .. }
+            | Self::NoteProgress { lease, .. } => lease.as_str().len(),
         }
     }
 
@@ -64,6 +69,7 @@ impl BotAction {
             Self::HandOver { .. }
             | Self::Acknowledge { .. }
             | Self::Disown { .. }
+            | Self::NoteHeldBack { .. }
             | Self::NoteProgress { .. } => true,
         }
     }

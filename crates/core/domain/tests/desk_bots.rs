@@ -34,6 +34,9 @@ pub(crate) fn action(
         return Ok(BotAction::HandOver { lease, token, audit });
     }
 
+    if args.take_key("held_back").is_some() {
+        return Ok(BotAction::NoteHeldBack { lease, token });
+    }
     if let Some(order) = args.take_key("disown").map(number).transpose()? {
         return Ok(BotAction::Disown { lease, token, order: OrderId(Serial(order)) });
     }

@@ -540,6 +540,7 @@ pub(crate) const CHANGES: &[Change] = &[
     ("sales by hand, quantity", |image| sales_by_hand(image).quantity = Decimal::ONE.into()),
     ("sales by hand, sold again", |image| sales_by_hand(image).sold_again = Decimal::ONE.into()),
     ("sales by hand, time", |image| sales_by_hand(image).last_ms = 1),
+    ("oversold position", |image| _ = image.trading.protection.oversold.insert(by_hand())),
     ("stop habit", |image| _ = stop_habit(image)),
     ("stop habit, side", |image| stop_habit(image).side = Some(Side::Sell)),
     ("stop habit, had stop", |image| stop_habit(image).has_had_stop = true),
@@ -861,6 +862,7 @@ pub(crate) fn no_field_is_forgotten(image: Image) {
                 sales_by_hand: _,
                 doubts: _,
                 stop_habits: _,
+                oversold: _,
             },
     } = trading;
     for (

@@ -190,6 +190,7 @@ scripts! { Script, "tests/desk_log",
     hand_over
     held_trailing_stop_is_withdrawn
     holds
+    inherited_stop_gives_way
     journal_assigns_closed_trades
     journal_assigns_orders
     journal_is_compared_after_restore
@@ -270,6 +271,7 @@ scripts! { Script, "tests/desk_log",
     restored_trailing_stop_hides_no_loss
     restored_trailing_stop_is_a_stop
     restored_trailing_stop_is_successor
+    restored_twin_refuses_untimed_key
     reused_id_makes_another_order
     reversal_passes_without_stop
     rounded_amounts
@@ -289,8 +291,10 @@ scripts! { Script, "tests/desk_log",
     stand_in_follows_moved_position
     stand_in_follows_new_owner
     stand_in_follows_recent_fill
+    stand_in_follows_refused_read
     stand_in_follows_refused_stop
     stand_in_follows_renaming
+    stand_in_follows_resized_stop
     stand_in_follows_trailing_stop
     stand_in_gives_way_to_replacement
     stand_in_hides_no_failed_exit
@@ -321,6 +325,7 @@ scripts! { Script, "tests/desk_log",
     stop_is_moved
     stop_is_moved_again
     stop_is_required
+    stop_is_resized_under_flatten
     stop_outlasts_assigned_sale
     stop_outlasts_sale_by_hand
     stop_outlasts_unsent_replacement
@@ -329,7 +334,9 @@ scripts! { Script, "tests/desk_log",
     stop_stays_when_kept
     stop_stays_without_allowance
     stop_with_fills_is_not_moved
+    stop_without_assignment_stays
     stranded
+    stranded_stop_follows_assigned_sale
     stray_reports
     sums
     suspension_cancels_entries

@@ -1,6 +1,6 @@
 //! Property of `long_only` on Spot, under any sequence of trades by the bot and by hand: a sale passes
 //! exactly as far as the bot has its coins in the worst case, in which each unassigned sale by hand has taken
-//! them.
+//! them. And no stop outgrows its position, wherever that has gone.
 //!
 //! All quantities are in thousandths of a coin.
 
@@ -40,6 +40,37 @@ proptest! {
             desk.take(step);
         }
     }
+
+    #[test]
+    fn stop_fits_after_assignment(tenths in 1..=20_i64, change in desk_change()) {
+        let mut desk = Desk::default();
+        desk.run("raise 9");
+        desk.run("strategy mm protect_positions=true");
+        desk.run("limit account main long_only=true");
+        desk.take(Step::Buy { quantity: 2000, fee: 0 });
+        desk.run("sell 2 BTCUSDT type=STOP_LOSS stop=900 key=stop");
+        desk.run("venue stop open 0");
+        let (commands, holder) = change;
+        for command in commands {
+            desk.run(command);
+        }
+
+        desk.take(Step::TradeByHand { side: "SELL", quantity: tenths * 100 });
+        desk.run(&format!("adjust \"-{}\" from=by_hand to={holder}", coins(tenths * 100)));
+        desk.run("stand_in stop strategy=mm");
+        desk.run("stand_in stop strategy=new");
+
+        let staying = desk.script.state.orders().iter().filter(|order| order.is_stop() && order.cancels.is_empty());
+        let left = (tenths < 20).then(|| decimal(&coins(2000 - tenths * 100)));
+        prop_assert_eq!(Vec::from_iter(staying.filter_map(|stop| stop.open_quantity())), Vec::from_iter(left));
+    }
+}
+
+/// Generates the commands that keep, remove or rename the strategy `mm`, and the holder of its coins after them.
+fn desk_change() -> impl Strategy<Value = (Vec<&'static str>, &'static str)> {
+    let removal = vec!["drop mm", "strategy new lease=new protect_positions=true", "configure"];
+    let renaming = [removal.clone(), vec!["adjust \"2\" to=new", "adjust \"-2\" to=mm"]].concat();
+    prop::sample::select(vec![(Vec::new(), "mm"), (removal, "mm"), (renaming, "new")])
 }
 
 /// Generates quantities of whole tenths, and fees that are far less than a tenth together, so that no order

@@ -47,6 +47,9 @@ pub(crate) fn message(action: &BotAction) -> Kind {
             token: token.as_u64(),
             order: order.0.0,
         }),
+        BotAction::NoteHeldBack { lease, token } => {
+            Kind::NoteHeldBack(log::NoteHeldBack { lease: lease.to_lean_string(), token: token.as_u64() })
+        }
         BotAction::NoteProgress { lease, token, progress } => Kind::NoteProgress(log::NoteProgress {
             lease: lease.to_lean_string(),
             token: token.as_u64(),
@@ -86,6 +89,13 @@ pub(crate) fn disowning_of(message: &log::DisownOrder) -> Result<Action, DecodeE
         lease: lease_name_of("DisownOrder.lease", &message.lease)?,
         token: token_of("DisownOrder.token", message.token)?,
         order: order_of(message.order),
+    })))
+}
+
+pub(crate) fn holding_back_of(message: &log::NoteHeldBack) -> Result<Action, DecodeError> {
+    Ok(Action::Bot(Box::new(BotAction::NoteHeldBack {
+        lease: lease_name_of("NoteHeldBack.lease", &message.lease)?,
+        token: token_of("NoteHeldBack.token", message.token)?,
     })))
 }
 

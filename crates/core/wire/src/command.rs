@@ -294,6 +294,7 @@ impl TryFrom<kind::Action> for Action {
             kind::Action::HandOver(hand_over) => bot::hand_over_of(hand_over)?,
             kind::Action::AcknowledgeOrder(acknowledgement) => bot::acknowledgement_of(acknowledgement)?,
             kind::Action::DisownOrder(message) => bot::disowning_of(&message)?,
+            kind::Action::NoteHeldBack(message) => bot::holding_back_of(&message)?,
             kind::Action::NoteProgress(note) => bot::progress_note_of(&note)?,
 
             kind::Action::Configure(log::Configure { configuration, tag, audit, expected }) => {

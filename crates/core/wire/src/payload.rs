@@ -36,7 +36,7 @@ use crate::{DecodeError, level, log};
 /// | 6 | `limit_exits`, `long_only`, `keep_stops`, releases after a failure, setting the day, options of orders, OCO lists, quote amounts of fills, fingerprints of requests, futures accounts, amendments, closing orders | 0.4.0 |
 /// | 7 | `protect_positions`, `stop_required`, delayed kill switches, readings of prices, counted rejections, conditions of reported orders, acknowledged lost stops, the state of leases, hand-overs, `price_protect`, expiries of orders, replaced account numbers, adoptions, client order ids of external orders, the role `backup`, issuers of access tokens | 0.5.0 |
 /// | 8 | comparisons, verifications and corrections of the journal, runs, assignments, idempotency keys of adjustments, stand-in stops, suspensions, elections, the role `client`, venues of the kind `ccxt`, reads of direct accounts | 0.6.0 |
-/// | 9 | `long_only = false`, `stop_required = false`, mass cancels of futures stops, gaps of venues, losses of the day, disowned orders | 0.7.0 |
+/// | 9 | `long_only = false`, `stop_required = false`, mass cancels of futures stops, gaps of venues, losses of the day, disowned orders, bots that are held back | 0.7.0 |
 ///
 /// A released format never changes: new kinds of entries get the next number.
 pub const FORMAT_VERSION: u32 = FeatureLevel::NEWEST.0;
@@ -276,7 +276,11 @@ pub(crate) fn format_of(action: &Action) -> u32 {
         Action::RaiseLevel { level, .. } => level.0.max(4),
 
         Action::Trading(trading) if is_trading_of_level_9(trading) => 9,
-        Action::Bot(bot) if matches!(**bot, domain::BotAction::Disown { .. }) => 9,
+        Action::Bot(bot)
+            if matches!(**bot, domain::BotAction::Disown { .. } | domain::BotAction::NoteHeldBack { .. }) =>
+        {
+            9
+        }
 
         Action::Trading(trading) if is_trading_of_level_8(trading) => 8,
         Action::Order(order) if is_order_of_level_8(order) => 8,

@@ -118,10 +118,12 @@ pub(crate) async fn write(
     wall_ms: i64,
 ) -> Result<v1::WriteStateResponse, Status> {
     let disowned = request.disowned_order_id.map(|id| OrderId(Serial(id)));
+    let is_held_back = request.held_back;
     let write = parse_write(request, wall_ms)?;
     let lease = write.lease.clone();
     let action = match disowned {
         Some(order) => BotAction::Disown { lease: write.lease, token: write.token, order },
+        None if is_held_back => BotAction::NoteHeldBack { lease: write.lease, token: write.token },
         None => BotAction::WriteState(write),
     };
     require_state_level(replica, STATE).await?;
@@ -154,6 +156,7 @@ fn parse_write(request: v1::WriteStateRequest, wall_ms: i64) -> Result<StateWrit
         reason,
         claimed_order_ids,
         disowned_order_id,
+        held_back,
         request_id: _,
     } = request;
     let lease = lease_name(&name)?;
@@ -166,10 +169,13 @@ fn parse_write(request: v1::WriteStateRequest, wall_ms: i64) -> Result<StateWrit
         faults
             .add_error("claimed_order_ids", format!("{count} ids exceed the limit of {CLAIMED_ORDERS_MAX}"));
     }
-    if disowned_order_id.is_some()
-        && (clear || guard.is_some() || !entries.is_empty() || !claimed_order_ids.is_empty())
-    {
+
+    let is_write = clear || guard.is_some() || !entries.is_empty() || !claimed_order_ids.is_empty();
+    if disowned_order_id.is_some() && is_write {
         faults.add_error("disowned_order_id", "needs a request of its own");
+    }
+    if held_back && (is_write || disowned_order_id.is_some()) {
+        faults.add_error("held_back", "needs a request of its own");
     }
     faults.into_result(Reason::Invalid)?;
 

@@ -55,7 +55,7 @@ impl Controller {
     }
 
     fn due_steps(&self, handle: &AccountHandle, term: u64) -> Vec<(PositionKey, StandInStep)> {
-        let has_none = !requests::may_need_stand_in_steps(self.0.replica.local().desk(), &handle.account);
+        let has_none = !requests::may_need_stand_in_steps(self.0.replica.local().desk());
         if has_none || handle.exchange().admit(Purpose::Exit).is_err() {
             return Vec::new();
         }

@@ -134,7 +134,11 @@ impl Port {
         }
     }
 
-    async fn write_claims(&self, claims: v1::WriteStateRequest, deadline: Deadline) -> Result<(), Error> {
+    pub(crate) async fn write_claims(
+        &self,
+        claims: v1::WriteStateRequest,
+        deadline: Deadline,
+    ) -> Result<(), Error> {
         let name = self.settings.lease.clone();
         let request = &v1::WriteStateRequest { name, token: self.token, request_id: request_id(), ..claims };
         let write = |node| async move { Client::leases(node).write_state(request.clone()).await };

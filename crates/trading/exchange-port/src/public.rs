@@ -12,6 +12,7 @@ use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use tenure_client::Client;
 use tenure_client::v1::{self, BreakerState};
+use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_tungstenite::{WebSocketStream, client_async, tungstenite};
 use venue::connect::Socket;
@@ -50,6 +51,8 @@ pub(crate) struct Exchange {
     connect: Arc<dyn Connect>,
     /// The end of a pause, and the HTTP status that has begun it.
     pause: Mutex<Option<(Instant, u16)>>,
+    /// Wakes when a read of the bot was refused for the request weight.
+    pub(crate) held_back: Notify,
     ping_path: &'static str,
     traffic: Traffic,
 }
@@ -85,6 +88,7 @@ impl Exchange {
             streams,
             connect,
             pause: Mutex::default(),
+            held_back: Notify::new(),
             ping_path,
             traffic,
         }
@@ -100,7 +104,7 @@ impl Exchange {
         parameters: impl Iterator<Item = (&'a str, &'a str)>,
         accepts_gzip: bool,
     ) -> Result<RawAnswer, Refusal> {
-        self.check_not_paused()?;
+        self.check_not_paused().inspect_err(|_| self.held_back.notify_one())?;
 
         let query = query_string(parameters);
         let other_market = self.other_markets.iter().find(|(prefix, _)| path.starts_with(prefix));
@@ -201,6 +205,19 @@ impl Port {
         loop {
             sleep(BACKGROUND_PAUSE).await;
             self.read_ban().await;
+        }
+    }
+
+    /// Tells the cluster of refused reads, at most once a second. A bot backs off after one, also between the
+    /// cancel of a stop and the next, so the cluster then places a stand-in stop.
+    pub(crate) async fn report_held_back(self: Arc<Self>) {
+        loop {
+            self.exchange.held_back.notified().await;
+            let request = v1::WriteStateRequest { held_back: true, ..Default::default() };
+            if let Err(error) = self.write_claims(request, Deadline::from_now()).await {
+                tracing::debug!(%error, "the cluster has not noted a refused read");
+            }
+            sleep(BACKGROUND_PAUSE).await;
         }
     }
 

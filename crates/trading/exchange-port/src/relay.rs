@@ -53,6 +53,7 @@ impl Port {
                     sleep(BACKGROUND_PAUSE).await;
                 }
                 Some(reason @ (Reason::Limit | Reason::BreakerOpen)) => {
+                    self.exchange.held_back.notify_one();
                     return Err(Refusal::throttled(429, reason.name(), text, RETRY_TIME_MAX));
                 }
                 // The table of an older leader lacks the read.

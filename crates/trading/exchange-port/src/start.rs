@@ -123,8 +123,7 @@ impl Settings {
     }
 
     /// Returns the port's account in the desk. Fails unless it is a *gateway* account, whose orders the
-    /// cluster sends, and the strategy trades on it under this lease. A futures account also refuses
-    /// `own_balances`.
+    /// cluster sends, and the strategy trades on it under this lease.
     fn account_in(&self, desk: &v1::Configuration) -> Result<v1::Account, StartError> {
         let Self { lease, strategy, account, .. } = self;
         let desk_strategy = desk.strategies.iter().find(|listed| listed.id == *strategy);
@@ -143,11 +142,6 @@ impl Settings {
             }
             (_, Some(listed)) if listed.mode() != v1::AccountMode::Gateway => {
                 format!("{account} is a direct account; the exchange port needs a gateway account")
-            }
-            (_, Some(listed)) if self.own_balances && listed.futures.is_some() => {
-                format!(
-                    "{account} is a futures account, which shows only the strategy's positions anyway; omit --own-balances"
-                )
             }
             (_, Some(listed)) => return Ok(listed.clone()),
         };
@@ -267,6 +261,7 @@ impl Settings {
         tokio::spawn(port.clone().follow_balances());
         tokio::spawn(port.clone().follow_ban());
         tokio::spawn(port.clone().follow_route());
+        tokio::spawn(port.clone().report_held_back());
         // On futures the events show only the symbols that the strategy owns, so the desk must stay current.
         if dialect.shows_external_orders {
             tokio::spawn(port.clone().follow_desk());

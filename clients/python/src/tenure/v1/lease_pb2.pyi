@@ -636,6 +636,7 @@ class WriteStateRequest(google.protobuf.message.Message):
     CLAIMED_ORDER_IDS_FIELD_NUMBER: builtins.int
     REQUEST_ID_FIELD_NUMBER: builtins.int
     DISOWNED_ORDER_ID_FIELD_NUMBER: builtins.int
+    HELD_BACK_FIELD_NUMBER: builtins.int
     name: builtins.str
     token: builtins.int
     """The token of the grant."""
@@ -646,6 +647,10 @@ class WriteStateRequest(google.protobuf.message.Message):
     disowned_order_id: builtins.int
     """An order whose answer has never reached the bot. It is unclaimed from now on, unless it closes without a fill. Not beside a
     change of the state. Since 0.7.0, and feature level 9.
+    """
+    held_back: builtins.bool
+    """The exchange port has refused a read of the bot, so the cluster places the stops that are due from it. Not beside anything else.
+    Needs feature level 9.
     """
     @property
     def entries(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[tenure.v1.common_pb2.StateEntry]:
@@ -673,9 +678,10 @@ class WriteStateRequest(google.protobuf.message.Message):
         claimed_order_ids: collections.abc.Iterable[builtins.int] | None = ...,
         request_id: builtins.bytes = ...,
         disowned_order_id: builtins.int | None = ...,
+        held_back: builtins.bool = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_disowned_order_id", b"_disowned_order_id", "disowned_order_id", b"disowned_order_id", "guard", b"guard", "reason", b"reason"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_disowned_order_id", b"_disowned_order_id", "claimed_order_ids", b"claimed_order_ids", "clear", b"clear", "disowned_order_id", b"disowned_order_id", "entries", b"entries", "guard", b"guard", "name", b"name", "reason", b"reason", "request_id", b"request_id", "token", b"token"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_disowned_order_id", b"_disowned_order_id", "claimed_order_ids", b"claimed_order_ids", "clear", b"clear", "disowned_order_id", b"disowned_order_id", "entries", b"entries", "guard", b"guard", "held_back", b"held_back", "name", b"name", "reason", b"reason", "request_id", b"request_id", "token", b"token"]) -> None: ...
     def WhichOneof(self, oneof_group: typing.Literal["_disowned_order_id", b"_disowned_order_id"]) -> typing.Literal["disowned_order_id"] | None: ...
 
 global___WriteStateRequest = WriteStateRequest

@@ -43,11 +43,12 @@ pub(super) const RUNBOOKS: &[Runbook] = &[
     Runbook {
         code: "stop_too_large",
         severity: "warning",
-        meaning: "A Spot stop would sell more than its position, which an operator has lowered. The rest \
-                  would come from your holdings.",
+        meaning: "A Spot stop would sell more than its position. The rest would come from your holdings.",
         steps: &[
-            "On a gateway account the cluster replaces the stop by one that fits, as soon as it can send \
-             orders. On a direct account, cancel the stop at the exchange.",
+            "If you have assigned a sale to the position, or taken a part of it away, the cluster replaces the \
+             stop by one that fits. On a direct account, cancel the stop at the exchange.",
+            "Any other stop stays, because it can be meant for the holdings. Give its strategy those coins \
+             with `tenure position adjust`, or cancel it.",
             "Correct the size of the trade in the bot, so that its next stop fits.",
         ],
         manual: "protection.md#a-stop-that-cannot-be-replaced-stays",

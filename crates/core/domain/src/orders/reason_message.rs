@@ -86,7 +86,7 @@ impl fmt::Display for Reason {
             Self::KeyExpired => f.write_str("the key is older than two days: use a new one"),
             Self::KeyTooOld { watermark_ms } => write!(
                 f,
-                "the key is too old to be checked for a duplicate: the strategy's keys up to timestamp {watermark_ms} were evicted, or lost in a restore or a recovery; look the order up before you use a new one, and check the clock of the bot"
+                "the key is too old to be checked for a duplicate: the strategy's keys up to timestamp {watermark_ms} were evicted, or lost in a restore or a recovery; look the order up, also among the restored ones, before you use a new key that begins with the present time"
             ),
             Self::Unclaimed(order) => write!(
                 f,

@@ -117,8 +117,13 @@ impl Tombstones {
     /// Returns the timestamp of the strategy's watermark, if the key is at or below it: such a key may have
     /// been evicted.
     pub(crate) fn watermark_over(&self, strategy: &StrategyId, key: &OrderKey) -> Option<i64> {
-        let watermark_ms = self.watermarks.get(strategy)?.made_ms;
+        let watermark_ms = self.watermark(strategy)?;
         (key.made_ms()? <= watermark_ms).then_some(watermark_ms)
+    }
+
+    /// Returns the timestamp of the strategy's watermark.
+    pub(crate) fn watermark(&self, strategy: &StrategyId) -> Option<i64> {
+        self.watermarks.get(strategy).map(|watermark| watermark.made_ms)
     }
 
     /// Adds a tombstone. It evicts nothing: see [`Self::evict_surplus`].

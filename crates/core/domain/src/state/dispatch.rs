@@ -185,6 +185,9 @@ impl State {
             BotAction::Disown { lease, token, order } => {
                 Ok(bots::disown_order(&mut self.desk_mut(at), &lease, token, order))
             }
+            BotAction::NoteHeldBack { lease, token } => {
+                Ok(bots::note_held_back(&mut self.desk_mut(at), &lease, token))
+            }
             BotAction::NoteProgress { lease, token, progress } => {
                 Ok(self.recorder().note_progress(&lease, token, progress))
             }

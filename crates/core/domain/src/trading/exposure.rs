@@ -271,6 +271,14 @@ impl Exposures {
         self.own.keys()
     }
 
+    /// Returns those of them that share the account and the symbol of a position.
+    pub(crate) fn positions_beside<'a>(
+        &'a self,
+        key: &'a PositionKey,
+    ) -> impl Iterator<Item = &'a PositionKey> {
+        PositionKey::rows_in(&self.own, &key.account, &key.symbol).map(|(other, _)| other)
+    }
+
     /// Returns the notional of open orders in the asset `quote`.
     pub fn notional(&self, key: &LimitKey, quote: &Asset) -> Total {
         self.notional.get(&(key.clone(), quote.clone())).copied().unwrap_or_default()

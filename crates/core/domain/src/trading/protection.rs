@@ -29,9 +29,12 @@ pub struct Protection {
     pub closed_fees: BTreeMap<PositionKey, Total>,
     /// Unassigned sales under the key of the Spot position `by hand`.
     pub sales_by_hand: BTreeMap<PositionKey, SalesByHand>,
+    /// The part of each position that those sales may have closed. Never zero.
     pub doubts: BTreeMap<PositionKey, Doubt>,
     /// Only a position that has had a stop, or whose predecessor has, is listed.
     pub stop_habits: BTreeMap<PositionKey, StopHabit>,
+    /// Spot positions that an operator has lowered below their stops.
+    pub oversold: BTreeSet<PositionKey>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -173,6 +176,7 @@ impl Protection {
             sales_by_hand,
             doubts,
             stop_habits,
+            oversold,
         } = self;
         for (key, watch) in watches {
             key.feed(hasher.bytes(b"watch"));
@@ -211,6 +215,9 @@ impl Protection {
         for (key, StopHabit { side, has_had_stop }) in stop_habits {
             key.feed(hasher.bytes(b"stop habit"));
             hasher.option(side.map(|side| side as u64)).u64((*has_had_stop).into());
+        }
+        for key in oversold {
+            key.feed(hasher.bytes(b"oversold"));
         }
     }
 }

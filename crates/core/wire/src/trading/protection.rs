@@ -43,7 +43,7 @@ pub(crate) fn action_of(message: log::AcknowledgeLostStop) -> Result<TradingActi
 stored! {
     Protection as log::ProtectionRow {
         watches, exit_clocks, old_fees, entered_beside_exits, remainders, closed_fees, sales_by_hand, doubts,
-        stop_habits
+        stop_habits, oversold
     }
     OwedStop as row::OwedStop { terms, since: since_ns, attempts }
     StopTerms as row::StopTerms { trader, stop_price, price, trailing_delta_bps, working_type }

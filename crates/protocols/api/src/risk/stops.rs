@@ -75,13 +75,15 @@ pub(super) fn lost(state: &State, position: &PositionKey, cause: LostStop) -> De
 }
 
 /// Returns whether an operator should leave a stop to its bot at first. Most bots replace a missing stop
-/// within seconds. But nobody must wait if the bot has failed at that already, or if the market has passed
-/// the stop.
+/// within seconds. But nobody must wait if the bot has failed at that already, if the market has passed the
+/// stop, or while the kill switch of a restore refuses every new one.
 fn may_be_replaced(state: &State, position: &PositionKey, end: StopEnd) -> bool {
     let strategy = position.holder.strategy().and_then(|id| state.trading().configuration.strategy(id));
     let has_bot = strategy.is_some_and(|strategy| standby::is_active(state, strategy));
 
-    has_bot && !matches!(end, StopEnd::NotReplaced | StopEnd::Passed)
+    has_bot
+        && !state.trading().switches.is_recovering
+        && !matches!(end, StopEnd::NotReplaced | StopEnd::Passed)
 }
 
 fn place_or_close(state: &State, position: &PositionKey) -> String {
@@ -95,17 +97,24 @@ pub(super) fn failed(state: &State, position: &PositionKey, order: OrderId) -> D
     )
 }
 
-/// Describes a stop that would sell holdings. On a gateway account the cluster replaces it as soon as it can.
+/// Describes a stop that would sell holdings. The cluster replaces it if an operator has lowered its position.
 pub(super) fn too_large(state: &State, position: &PositionKey, order: OrderId) -> Description {
     let held = state.trading().held(position);
     let next = if state.trading().configuration.is_direct(&position.account) {
         format!(
             "cancel stop {order} at the exchange, and correct the trade in the bot, so that it places one for {held}"
         )
-    } else if state.level() < level::OWN_COINS {
-        "tenure upgrade finish; the cluster then replaces the stop by one that fits".into()
-    } else {
+    } else if state.trading().protection.oversold.contains(position) {
         "wait: the cluster replaces the stop by one that fits, as soon as it can send orders there".into()
+    } else {
+        let strategy = position.holder.strategy().map_or("", |strategy| strategy.as_str());
+        let quantity = state.orders().get(order).and_then(|stop| stop.open_quantity()).unwrap_or_default();
+        format!(
+            "leave stop {order}: its coins have no other, and this problem ends with it; if a bot must move it through the cluster, \
+             give it those coins: tenure position adjust {} --strategy {strategy} --by {} --reason WHY",
+            options(position),
+            Total::from(quantity).minus(held)
+        )
     };
 
     let what = format!(

@@ -129,7 +129,7 @@ impl Case {
     }
 }
 
-async fn adjust(fixture: &Fixture, quantity: &str) {
+pub(crate) async fn adjust(fixture: &Fixture, quantity: &str) {
     adjust_strategy(fixture, "mm", quantity).await;
 }
 
@@ -330,6 +330,29 @@ async fn running_bot_may_replace_its_stop_first() {
     fixture.take_the_lease().await;
     let with_bot = next_of(advice(&fixture).await);
     assert!(with_bot.starts_with("its bot runs"), "{with_bot}");
+
+    // A backup has the lease of a bot that may be long gone.
+    fixture.run(Action::BeginEpoch { after: Epoch::default(), share: EpochShare::ALL, audit: audit() }).await;
+    let restored = next_of(advice(&fixture).await);
+    assert!(!restored.contains("its bot runs"), "{restored}");
+}
+
+#[tokio::test]
+async fn short_spot_strategy_is_given_its_coins() {
+    let case = Case { is_futures: false, protect_positions: true, adjusted_by: None, next_name: Some("mm") };
+    let fixture = Fixture::new().await;
+    fixture.configure(case.desk(Some("mm"))).await;
+    let missing = || {
+        let notes = api::risk::notes(&fixture.replica.local(), WALL_MS);
+        notes.into_iter().find(|note| note.code == "coins_missing")
+    };
+
+    adjust(&fixture, "-0.4").await;
+    let next = missing().unwrap().next;
+    assert!(next.ends_with("--symbol BTCUSDT --strategy mm --by 0.4 --reason WHY"), "{next}");
+
+    adjust(&fixture, "0.4").await;
+    assert_eq!(missing(), None);
 }
 
 /// The loss grows while an operator waits for a bot that has had its time.

@@ -28,6 +28,7 @@ mod request_ids;
 mod resolve;
 mod server;
 mod suspensions;
+mod upgrade;
 mod users;
 mod verdicts;
 mod watches;

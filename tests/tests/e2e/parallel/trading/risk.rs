@@ -79,6 +79,24 @@ fn kill_switch_counts_and_keeps_stops() {
     });
 }
 
+#[test]
+fn cancel_all_keeps_the_stop() {
+    suite::parallel(async {
+        let (_desk, trader) = open().await?;
+        let (bid, stop) = (trader.place(BID, "OPEN").await?, trader.place(STOP, "OPEN").await?);
+
+        trader.attempt(&format!("order cancel --all --strategy manual {}", trader.lease())).await?;
+        trader.wait_status(bid, "CANCELED").await?;
+        let kept = trader.get(stop).await?;
+        ensure!(kept["status"] == "OPEN", "{kept}");
+
+        trader
+            .attempt(&format!("order cancel --all --all-stops --strategy manual {}", trader.lease()))
+            .await?;
+        trader.wait_status(stop, "CANCELED").await.map(drop)
+    });
+}
+
 /// A kill switch would keep the bot from placing a new stop, so the cancel of the old one is refused.
 /// `--force` cancels it, and leaves a problem until an operator acknowledges that.
 #[test]

@@ -142,7 +142,7 @@ fn mass_cancel_against(
             } else if protective.contains(&stop.id) {
                 continue;
             } else if stop.market == Market::Linear && !desk.protects(position) {
-                "that stop is not reducing, and the strategy lacks protect_positions; set that, or release the switch first"
+                "that stop is not reducing, and the stored desk does not protect its position yet; apply the desk file once, or release the switch first"
             } else {
                 "that stop would not fit the strategy's position beside its other stops; on Spot assign the position, or release the switch first"
             };

@@ -210,7 +210,7 @@ impl fmt::Display for AdoptionWarning {
                 let symbol = &position.symbol;
                 write!(
                     f,
-                    "open sales of {sales} in {symbol} exceed the strategy's position of {held}, so its next stop or exit is a short sale; "
+                    "open sales of {sales} in {symbol} exceed the strategy's position of {held}, so they can sell the holdings; "
                 )?;
                 write_adjustment(f, position, *missing, *from)
             }

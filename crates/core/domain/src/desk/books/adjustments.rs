@@ -76,6 +76,12 @@ fn move_quantity(
 
     if let Some(target) = &target {
         kill_switch::note_adopted_stops(desk, target);
+        if quantity.negated().is_positive() {
+            protection::on(
+                desk,
+                Event::PositionLowered { position: target, is_assignment: source.is_some() },
+            );
+        }
     }
     for position in source.iter().chain(&target) {
         order_store::follow_position(desk, position);

@@ -11,6 +11,7 @@
 use planted::Bug;
 
 use crate::desk::journal::{self, Cause, Recount};
+use crate::desk::protection::{self, Event};
 use crate::desk::{DeskMut, kill_switch, order_store};
 use crate::orders::Side;
 use crate::trading::command::{Adjustment, TradingAnswer};
@@ -51,6 +52,7 @@ pub(super) fn assign(
     }
     desk.audit(audit)?;
 
+    let held = desk.trading.held(&target);
     if let Some(selection) = selection {
         move_trades(desk, (&source, &target), instrument, selection);
     } else {
@@ -62,6 +64,9 @@ pub(super) fn assign(
     }
 
     kill_switch::note_adopted_stops(desk, &target);
+    if desk.trading.held(&target) < held {
+        protection::on(desk, Event::PositionLowered { position: &target, is_assignment: true });
+    }
     for position in [&source, &target] {
         order_store::follow_position(desk, position);
     }

@@ -3,6 +3,7 @@
 //! Only the present token of a lease writes its state, so a frozen former holder cannot.
 
 use super::saved_state;
+use crate::desk::protection::{self, Event};
 use crate::desk::{DeskMut, DeskView};
 use crate::orders::OrderId;
 use crate::{Answer, Audit, Lease, LeaseName, Refusal, StateWrite, Token};
@@ -84,6 +85,16 @@ pub(crate) fn disown_order(desk: &mut DeskMut<'_>, name: &LeaseName, token: Toke
     let granted = is_held_under(lease.as_ref(), token);
     if granted {
         saved_state::note_disowned(desk, name, order);
+    }
+    Answer::Lease { granted, lease }
+}
+
+/// Makes the cluster owe the stops that are due from the bot of this lease. Answers like a renewal.
+pub(crate) fn note_held_back(desk: &mut DeskMut<'_>, name: &LeaseName, token: Token) -> Answer {
+    let lease = desk.view().lease_of(name);
+    let granted = is_held_under(lease.as_ref(), token);
+    if granted {
+        protection::on(desk, Event::BotHeldBack(name));
     }
     Answer::Lease { granted, lease }
 }

@@ -98,14 +98,13 @@ pub fn is_in_crash_loop(desk: DeskView<'_>, elections: &Elections, strategy: &St
         && (strategy.standbys_min > 0 || needs_bot(desk, strategy))
 }
 
-/// Returns the record of a strategy's grants. The state has one only with `standbys_min`, so any other is
-/// made from the history of the lease.
+/// Returns the record of the grants to a strategy's bots. The stored one counts orders by hand too, so it
+/// serves only at a feature level at which a lease has no history.
 fn grants_of(desk: DeskView<'_>, elections: &Elections, strategy: &Strategy) -> Option<Grants> {
-    if let Some(recorded) = desk.trading.bots.grants.get(&strategy.id) {
-        return Some(recorded.clone());
-    }
+    let Some(history) = elections.histories.get(&strategy.lease) else {
+        return desk.trading.bots.grants.get(&strategy.id).cloned();
+    };
 
-    let history = elections.histories.get(&strategy.lease)?;
     let mut grants = Grants::begin(history.since.at);
     for grant in history.of_bots() {
         grants.follow(Some(grant.token), GrantEnd::Ordinary, grant.from.at);

@@ -135,9 +135,12 @@ pub(crate) fn follow_lifted_stops(desk: &mut DeskMut<'_>, changed: &PositionKey)
             continue;
         };
 
-        // Only a reinstated stop has attempts. They are reset, so that this runs once.
+        // Only a reinstated or resized stop has attempts. They are reset, so that this runs once.
         if lifted.attempts > 0 && stop.venue.is_alive() {
-            flatten::use_up_rounds(desk, &lifted.position);
+            // A resized one is a replacement, and no sign that a sale has failed.
+            if stop.first_alternative().is_none() {
+                flatten::use_up_rounds(desk, &lifted.position);
+            }
             desk.trading.switches.lifted_stops.insert(id, LiftedStop { attempts: 0, ..lifted });
         }
     }
@@ -173,8 +176,11 @@ fn is_still_lifted(desk: DeskView<'_>, stop: &Order, lifted: &LiftedStop) -> boo
     is_missing && !is_replaced && desk.is_closed_by(key, Side::Sell)
 }
 
-/// Returns whether a flatten has placed a stop, a restore has lost the id under which its bot knew it, or
-/// that bot has ended before it saved the stop.
+/// Returns whether a flatten has placed a stop, a restore has lost the id under which its bot knew it, that
+/// bot has ended before it saved the stop, or it has another strategy's name by now.
 fn is_unknown_to_bot(desk: DeskView<'_>, stop: &Order) -> bool {
-    may_be_of_cluster(desk, stop) || stop.is_restored() || bots::is_unclaimed(desk, stop.id)
+    let key = stop.position_key();
+    let is_inherited =
+        || desk.risk().sells_only_own_coins(&key) && protection::current_holder(desk, key.clone()) != key;
+    may_be_of_cluster(desk, stop) || stop.is_restored() || bots::is_unclaimed(desk, stop.id) || is_inherited()
 }

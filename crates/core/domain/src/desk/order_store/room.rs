@@ -2,10 +2,12 @@
 //!
 //! It must never accept a key that was used before. A full store evicts the keys with the oldest timestamps,
 //! so from then on it refuses unknown keys that are no newer. A key without a timestamp is never evicted.
-//! A restore or a recovery loses the newest keys, so it refuses all unknown ones from before it.
+//! A restore or a recovery loses the newest keys, so it refuses all unknown ones from before it, and one
+//! without a timestamp if its order looks like a restored one.
 
 use crate::desk::{DeskMut, DeskView};
-use crate::limits::{ORDERS_MAX, TOMBSTONE_MS};
+use crate::limits::{ORDERS_AFTER_RESTORE_MAX, ORDERS_MAX, TOMBSTONE_MS};
+use crate::orders::table::Row;
 use crate::orders::tombstone::Watermark;
 use crate::orders::{Intent, Order, Reason};
 use crate::trading::check::Checked;
@@ -16,6 +18,7 @@ use crate::{StrategyId, level};
 /// have been evicted, or there is no room.
 pub(crate) fn with_room(desk: DeskView<'_>, intent: &Intent, overlap: Overlap, checked: Checked) -> Checked {
     let watermark = desk.orders.tombstones.watermark_over(&intent.strategy, &intent.key);
+    let watermark = watermark.or_else(|| watermark_over_restored_twin(desk, intent, overlap));
     let too_old = watermark.map(|watermark_ms| Reason::KeyTooOld { watermark_ms });
     let full = (!has_room_for(desk, intent, overlap)).then_some(Reason::Full);
     if too_old.is_none() && full.is_none() {
@@ -33,7 +36,7 @@ pub(crate) fn refuse_lost_keys(
     wall_ms: i64,
     is_concerned: impl Fn(&StrategyId) -> bool,
 ) {
-    if desk.clock.level < level::LOST_KEYS_ARE_REFUSED {
+    if !refuses_lost_keys(desk.view()) {
         return;
     }
 
@@ -41,6 +44,30 @@ pub(crate) fn refuse_lost_keys(
     for strategy in desk.trading.configuration.strategies().filter(|strategy| is_concerned(&strategy.id)) {
         desk.orders.tombstones.raise_watermark(strategy.id.clone(), watermark);
     }
+}
+
+/// Returns the strategy's watermark if a key without a timestamp may be that of a lost entry, because a
+/// restored order has the same terms. An exit passes: its position bounds it, and must not be trapped.
+fn watermark_over_restored_twin(desk: DeskView<'_>, intent: &Intent, overlap: Overlap) -> Option<i64> {
+    let watermark_ms = desk.orders.tombstones.watermark(&intent.strategy)?;
+    if intent.key.made_ms().is_some() || !refuses_lost_keys(desk) {
+        return None;
+    }
+
+    let is_twin = |order: &Row| {
+        order.restored_id().is_some()
+            && (order.account(), order.symbol(), order.side())
+                == (&intent.account, &intent.symbol, Some(intent.side))
+            && order.quantity(&order.venue) == Some(intent.quantity)
+            && order.size().map(|size| size.price) == intent.price
+    };
+    let is_exit = desk.risk().classify(intent, overlap.added_quantity(intent.quantity.into())).is_exit();
+
+    (!is_exit && desk.orders.iter().rev().take(ORDERS_AFTER_RESTORE_MAX).any(is_twin)).then_some(watermark_ms)
+}
+
+fn refuses_lost_keys(desk: DeskView<'_>) -> bool {
+    desk.clock.level >= level::LOST_KEYS_ARE_REFUSED
 }
 
 /// Returns whether there is room for an order, and later for its tombstone: in the stores, or in its

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{allowance, doubts, failed_exits, fills, incidents, owed_stops, stop_habits, watches};
+use super::{allowance, doubts, failed_exits, fills, incidents, oversold, owed_stops, stop_habits, watches};
 use crate::desk::DeskMut;
 use crate::orders::{Intent, Order, OrderId, Reason};
 use crate::trading::incident::IgnoredPrice;
@@ -83,6 +83,13 @@ pub(crate) enum Event<'a> {
         leases: &'a BTreeSet<Key>,
         silent_ms: u64,
     },
+    /// The exchange port has refused a read of the bot that holds this lease.
+    BotHeldBack(&'a LeaseName),
+    /// An operator has lowered a position: by giving it unassigned trades, or by a plain adjustment.
+    PositionLowered {
+        position: &'a PositionKey,
+        is_assignment: bool,
+    },
     /// The desk has changed, and this was its configuration before.
     Reconfigured(&'a Configuration),
     /// The feature level has reached [`level::PROTECTION`](crate::level::PROTECTION).
@@ -143,12 +150,14 @@ pub(crate) fn on(desk: &mut DeskMut<'_>, event: Event<'_>) {
                 failed_exits::note_outcome(desk, before, order);
                 owed_stops::note_unsent_order(desk, order);
                 owed_stops::note_failed_stop(desk, order);
+                owed_stops::note_canceled_resized_stop(desk, order);
                 owed_stops::note_canceled_exit(desk, order);
             }
         }
         Event::TriggerFailed(order) => incidents::note_failed_stop(desk, order),
         Event::PositionChanged(position) => {
             doubts::follow_position(desk, position);
+            oversold::follow_position(desk, position);
             stop_habits::follow_position(desk, position);
             incidents::note_position(desk, position);
             watches::follow_watches(desk, position);
@@ -170,6 +179,10 @@ pub(crate) fn on(desk: &mut DeskMut<'_>, event: Event<'_>) {
         Event::Recovering => owed_stops::forget_all(desk),
         Event::BotsEnded(leases) => watches::note_ended_bots(desk, leases),
         Event::BotsFailed { leases, silent_ms } => owed_stops::note_failed_bots(desk, leases, silent_ms),
+        Event::BotHeldBack(lease) => owed_stops::note_held_back_bot(desk, lease),
+        Event::PositionLowered { position, is_assignment } => {
+            oversold::note_lowered(desk, position, is_assignment)
+        }
         Event::Reconfigured(before) => {
             let moved = owed_stops::moved_before_their_stop(desk.view());
             watches::follow_all_watches(desk);

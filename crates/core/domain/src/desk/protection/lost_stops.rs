@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Counted, PositionStops, position_stops};
+use super::{Counted, PositionStops, position_stops, stop_habits};
 use crate::desk::DeskView;
 use crate::level;
 use crate::limits::{
@@ -155,7 +155,7 @@ pub(super) fn is_lost_to_market(desk: DeskView<'_>, key: &PositionKey, stop: &Or
 }
 
 /// Returns whether a position that is not fully covered lacks a stop while the kill switch of a restore is
-/// engaged, for no known cause. Unless its bot uses stops, a part is enough.
+/// engaged, for no known cause. If its bot uses no stops, that holds only without any cover.
 fn is_bare_after_recovery(desk: DeskView<'_>, key: &PositionKey, stops: &PositionStops<'_>) -> bool {
     // Until the leader has read the symbol again, the exchange can have a stop that the log lacks.
     if !desk.trading.switches.is_recovering
@@ -174,7 +174,7 @@ fn is_bare_after_recovery(desk: DeskView<'_>, key: &PositionKey, stops: &Positio
 
     // A position can have grown beyond its stop while the cluster was down.
     let uses_stops =
-        desk.trading.protection.stop_habits.contains_key(key) && super::stop_habits::requires_stop(desk, key);
+        desk.trading.protection.stop_habits.contains_key(key) && stop_habits::requires_stop(desk, key);
     let lacks_stop = uses_stops || stops.cover().quantity.is_zero();
     is_open && !is_explained && !may_trail && desk.protects(key) && lacks_stop
 }

@@ -12,6 +12,7 @@
 //! | Has a position lost its stop? | [`lost_stops`](mod@lost_stops), from [`watches`] and [`incidents`] |
 //! | Must a position have a stop? | [`stop_habits`] |
 //! | Does the cluster owe a position a stop? | [`owed_stops`] |
+//! | May the cluster make a stop smaller? | [`oversold`] |
 //! | Does a trailing stop trail yet? | [`activation`] |
 
 mod activation;
@@ -23,6 +24,7 @@ mod failed_exits;
 mod fills;
 mod incidents;
 mod lost_stops;
+mod oversold;
 mod owed_stops;
 mod position_stops;
 mod stop_cancels;

@@ -16,7 +16,7 @@ use crate::orders::{Intent, Order, OrderId, Reason, Side, Status, StopKind};
 use crate::trading::protection::{OwedStop, StopEnd, StopTerms};
 use crate::trading::strategy::Strategy;
 use crate::trading::{CheckContext, Market, Overlap, PositionKey, Total};
-use crate::{Key, LogTime, level};
+use crate::{Key, LeaseName, LogTime, level};
 
 // The beginning of a debt.
 
@@ -86,6 +86,16 @@ pub(super) fn note_failed_stop(desk: &mut DeskMut<'_>, order: &Order) {
     }
 }
 
+/// Follows an order that has closed. A bot that has canceled a resized stop believes in more coins than it is
+/// shown, and may then send neither a stop nor an exit.
+pub(super) fn note_canceled_resized_stop(desk: &mut DeskMut<'_>, order: &Order) {
+    let key = order.position_key();
+    if order.is_closing && order.former_id().is_some() && canceled_by_bot(desk.view(), &key) == Some(order.id)
+    {
+        owe(desk, &key, None);
+    }
+}
+
 /// Follows the fills of an entry, after which its bot must enlarge its stop.
 pub(super) fn note_fills(desk: &mut DeskMut<'_>, before: &Order, order: &Order) {
     // The position grows with the trades, and a report of the filled quantity can come before them.
@@ -148,6 +158,16 @@ pub(super) fn note_failed_bots(desk: &mut DeskMut<'_>, leases: &BTreeSet<Key>, s
     let silent_ms = if desk.clock.level >= level::STOPS_DUE_UNTIL_RENEWAL { silent_ms } else { 0 };
     for key in positions_expecting_stop_within(desk.view(), UNCOVERED_MS_MAX + silent_ms) {
         if desk.view().strategy_of(&key).is_some_and(wants_stops_without_bot) {
+            owe(desk, &key, None);
+        }
+    }
+}
+
+/// Follows a read that the exchange port has refused. Its bot backs off, maybe between the cancel of a stop and
+/// the next one.
+pub(super) fn note_held_back_bot(desk: &mut DeskMut<'_>, lease: &LeaseName) {
+    for key in positions_expecting_stop(desk.view()) {
+        if desk.view().is_traded_under(&key, lease) {
             owe(desk, &key, None);
         }
     }

@@ -221,13 +221,19 @@ pub(super) fn stops_in_the_way(desk: DeskView<'_>, intent: &Intent, replaced: Op
     }
 
     let key = PositionKey::of(intent);
-    let stops = stops_unknown_to_bot(desk, &key, replaced);
+    let inherited = inherited_stops_of(desk, &key);
+    let mut stops = stops_unknown_to_bot(desk, &key, replaced);
+    stops.retain(|stop| inherited.iter().all(|other| other.id != stop.id));
+    stops.extend(inherited.iter().cloned());
     if stops.is_empty() {
         return stops;
     }
 
     let taken_over = replaced.filter(|old| old.side() == Some(Side::Sell)).and_then(Order::open_quantity);
     let needed = Total::from(intent.quantity).minus(taken_over.map_or(Total::ZERO, Total::from));
+
+    // The sums of the strategy's open orders lack the inherited stops.
+    let needed = needed.plus(locked_by(&inherited));
 
     let risk = desk.risk();
     let room = risk.sells_only_own_coins(&key).then(|| risk.room_for_sale(&key, Overlap::None));
@@ -270,6 +276,21 @@ pub fn leaves_room_for_successor(desk: DeskView<'_>, stop: &Order) -> bool {
 
 fn can_lift(desk: DeskView<'_>, key: &PositionKey) -> bool {
     desk.protects(key) && desk.acts_for(&key.account)
+}
+
+/// Returns the stops that a position has *inherited*: they have stayed under the old name of its strategy.
+fn inherited_stops_of(desk: DeskView<'_>, key: &PositionKey) -> Vec<Row> {
+    let is_stranded = |other| desk.trading.configuration.missing_name(other).is_some();
+    if !desk.exposures.positions_beside(key).any(is_stranded)
+        || !can_lift(desk, key)
+        || !desk.risk().sells_only_own_coins(key)
+    {
+        return Vec::new();
+    }
+
+    let stops = PositionStops::of(desk, key);
+    let inherited = stops.of_kind(StopKind::StopLoss).filter(|stop| stop.position_key() != *key);
+    inherited.filter(|stop| desk.orders.is_resting(stop)).cloned().collect()
 }
 
 /// Returns the restored stops that can only be those of a protected position.

@@ -5,6 +5,7 @@
 //! not, it [gives way](super::lift) like a stand-in.
 
 use super::{authorization, cancel};
+use crate::OrderKey;
 use crate::desk::protection::{self, PositionStops};
 use crate::desk::{DeskMut, DeskView, kill_switch, order_store};
 use crate::orders::command::OrderAnswer;
@@ -15,26 +16,11 @@ use crate::orders::{Intent, Order, OrderId, Side, Status, StopKind, TermAndTime}
 use crate::trading::flatten::LiftedStop;
 use crate::trading::protection::StopEnd;
 use crate::trading::{Market, PositionKey, Total};
-use crate::{AccountId, OrderKey};
 
-/// Returns the positions of an account whose open sales exceed them.
-pub(super) fn oversold_positions<'a>(
-    desk: DeskView<'a>,
-    account: &'a AccountId,
-) -> impl Iterator<Item = &'a PositionKey> {
-    let of_account = desk.exposures.positions().filter(move |key| key.account == *account);
-    of_account.filter(move |key| is_oversold(desk, key))
-}
-
-/// Returns the newest stop of a position whose stops exceed it together, if that can be replaced now.
+/// Returns the newest stop of an oversold position whose stops exceed it together, if that can be replaced now.
 pub(super) fn oversized_stop(desk: DeskView<'_>, key: &PositionKey, present: TermAndTime) -> Option<OrderId> {
-    // The stops of a renamed strategy follow its position, and a flatten lifts them by itself.
-    let is_flattened = |subject| {
-        desk.trading.switches.mass_cancels.get(&subject).is_some_and(|cancel| cancel.flatten.is_some())
-    };
-    if !is_oversold(desk, key)
-        || desk.trading.configuration.missing_name(key).is_some()
-        || desk.risk().subjects_of(key, None).any(is_flattened)
+    if !desk.trading.protection.oversold.contains(key)
+        || !desk.risk().sells_only_own_coins(key)
         || !kill_switch::reasons_against_reinstating(desk, key, present).is_empty()
     {
         return None;
@@ -82,11 +68,6 @@ pub(super) fn replace_by_smaller(
         }
         other => unreachable!("an authorisation answers {other:?}"),
     }
-}
-
-fn is_oversold(desk: DeskView<'_>, key: &PositionKey) -> bool {
-    desk.exposures.own(key).sell > desk.trading.held(key).max(Total::ZERO)
-        && desk.risk().sells_only_own_coins(key)
 }
 
 /// Returns the stops that sell a position, also those whose cancel waits until their bot could place the

@@ -38,11 +38,11 @@ pub enum StandInStep {
     Resize(OrderId),
 }
 
-/// Returns whether any step can be due for an account. This is much cheaper than finding the steps.
-pub fn may_need_stand_in_steps(desk: DeskView<'_>, account: &AccountId) -> bool {
+/// Returns whether any step can be due. This is much cheaper than finding the steps.
+pub fn may_need_stand_in_steps(desk: DeskView<'_>) -> bool {
     !desk.trading.protection.watches.is_empty()
         || !desk.trading.switches.lifted_stops.is_empty()
-        || resize::oversold_positions(desk, account).next().is_some()
+        || !desk.trading.protection.oversold.is_empty()
 }
 
 /// Returns the positions of an account for which a step is due.
@@ -52,8 +52,8 @@ pub fn due_stand_in_steps(
     present: TermAndTime,
 ) -> Vec<(PositionKey, StandInStep)> {
     let placed = desk.trading.switches.lifted_stops.values().map(|lifted| &lifted.position);
-    let keys = protection::owing_positions(desk).chain(placed).filter(|key| key.account == *account);
-    let keys = keys.chain(resize::oversold_positions(desk, account));
+    let keys = protection::owing_positions(desk).chain(placed).chain(&desk.trading.protection.oversold);
+    let keys = keys.filter(|key| key.account == *account);
 
     let with_step = |key: &PositionKey| Some((key.clone(), due_step(desk, key, present)?));
     BTreeSet::from_iter(keys).into_iter().filter_map(with_step).collect()

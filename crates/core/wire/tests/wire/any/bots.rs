@@ -43,6 +43,7 @@ pub(super) fn action() -> BoxedStrategy<BotAction> {
             token,
             order: domain::orders::OrderId(domain::Serial(id))
         }),
+        (lease_name(), token()).prop_map(|(lease, token)| BotAction::NoteHeldBack { lease, token }),
         (lease_name(), token(), progress()).prop_map(|(lease, token, progress)| BotAction::NoteProgress {
             lease,
             token,

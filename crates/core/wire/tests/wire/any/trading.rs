@@ -810,6 +810,7 @@ fn protection() -> BoxedStrategy<Protection> {
                 .prop_map(|(side, has_had_stop)| StopHabit { side, has_had_stop }),
             0..3,
         ),
+        btree_set(position_key(), 0..3),
     )
         .prop_map(
             |(
@@ -821,11 +822,13 @@ fn protection() -> BoxedStrategy<Protection> {
                 doubts,
                 sales_by_hand,
                 stop_habits,
+                oversold,
             )| Protection {
                 closed_fees,
                 doubts,
                 sales_by_hand,
                 stop_habits,
+                oversold,
                 remainders,
                 watches,
                 exit_clocks,

@@ -28,7 +28,8 @@ pub(super) fn effects(state: &State) -> Vec<String> {
         "after a restore or a recovery, an unknown idempotency key from before it is refused",
         "an account whose symbols name an asset otherwise than its exchange takes only exits",
     ];
-    let steps = shorts.into_iter().chain(sales).chain(dead_man_switch_by_hand(state));
+    let steps =
+        shorts.into_iter().chain(sales).chain(configuration.strategies().filter_map(dead_man_switch_by_hand));
     for_every_desk.map(String::from).into_iter().chain(changes).chain(strategies).chain(steps).collect()
 }
 
@@ -53,7 +54,7 @@ fn new_behaviour(state: &State, strategy: &Strategy) -> Option<String> {
         (has_account(is_spot), "a sale beyond its own coins is cut by the fees, or refused"),
         (
             has_account(|account| account.market() == Market::Spot && account.mode == AccountMode::Gateway),
-            "a stop that is too large is replaced",
+            "a stop is replaced when you assign a sale that makes it too large",
         ),
         (
             !strategy.protect_positions || is_direct,
@@ -110,13 +111,16 @@ fn unassigned_sale(state: &State, key: &PositionKey) -> Option<String> {
     })
 }
 
-/// Describes the dead-man switch that an earlier `tenure setup` has written for orders by hand.
-fn dead_man_switch_by_hand(state: &State) -> Option<String> {
-    let manual =
-        state.trading().configuration.strategies().find(|strategy| strategy.id.as_str() == MANUAL)?;
-    let delay_ms = manual.cancel_after_lease_loss_ms?;
+/// Describes the dead-man switch that an earlier `tenure setup` has written for orders by hand. On futures
+/// their strategy has the name of the account, and gets `standbys_min` when a bot takes it over.
+fn dead_man_switch_by_hand(strategy: &Strategy) -> Option<String> {
+    let Strategy { id, accounts, standbys_min, .. } = strategy;
+    let has_name_of_account = accounts.iter().any(|account| account.as_str() == id.as_str());
+    let is_by_hand = id.as_str() == MANUAL || (has_name_of_account && *standbys_min == 0);
+
+    let delay_ms = strategy.cancel_after_lease_loss_ms.filter(|_| is_by_hand)?;
     Some(format!(
-        "strategies.{MANUAL}.cancel_after_lease_loss_ms cancels your orders by hand after {} s; remove it from the desk file",
+        "strategies.{id}.cancel_after_lease_loss_ms cancels your orders by hand after {} s; unless a bot trades there, remove it from the desk file",
         delay_ms / 1000
     ))
 }

@@ -3,13 +3,13 @@
 
 use rust_decimal::Decimal;
 
-use super::record::{Order, Record};
+use super::record::{NEVER, Order, Record};
 use super::{Excess, Finding, Harm, NOTICE_MS, alone};
 
 pub(super) fn find(record: &Record) -> Vec<Finding<'_>> {
     let sales = record.long_only.iter().flat_map(|strategy| sales_of(record, strategy));
     let mut findings = Vec::from_iter(sales.filter_map(|sale| excess_sale(record, sale)));
-    findings.extend(record.long_only.iter().filter_map(|strategy| stop_too_large(record, strategy)));
+    findings.extend(record.long_only.iter().flat_map(|strategy| stop_too_large(record, strategy)));
     findings
 }
 
@@ -55,16 +55,13 @@ fn taken_by_hand(record: &Record, sale: &Order, held: impl Fn(u64) -> Decimal) -
     }
 }
 
-/// Finds a stop that still exceeds its position long after a sale by hand was assigned to it.
-fn stop_too_large<'a>(record: &'a Record, strategy: &'a str) -> Option<Finding<'a>> {
-    let due_ms = record.assignment_to(strategy)?.confirmed_ms + NOTICE_MS;
-
-    // The stop of a strategy that has left the desk can be meant for its successor, so it is only reported.
-    let stranded = record.statuses.iter().filter(|status| status.shows(&["position_stranded"]));
-    let due_ms = stranded.map(|status| status.answered_ms + NOTICE_MS).fold(due_ms, u64::max);
+/// Finds each moment at which a stop still exceeds its position long after a sale by hand was assigned to it.
+fn stop_too_large<'a>(record: &'a Record, strategy: &'a str) -> impl Iterator<Item = Finding<'a>> {
+    let due_ms =
+        record.assignment_to(strategy).map_or(NEVER, |assignment| assignment.confirmed_ms) + NOTICE_MS;
     let moments = record.statuses_in(due_ms..record.end_ms).map(|status| status.asked_ms);
 
-    moments.filter(|at_ms| alone::is_calm(record, *at_ms)).find_map(|at_ms| {
+    moments.filter(|at_ms| alone::is_calm(record, *at_ms)).filter_map(move |at_ms| {
         let position = record.position(strategy, at_ms).max(Decimal::ZERO);
         let mut stops = sales_of(record, strategy).filter(|sale| sale.is_stop && at_ms < sale.triggered_ms);
         let stop = stops.find(|stop| open_quantity(record, stop, at_ms) > position + record.dust)?;

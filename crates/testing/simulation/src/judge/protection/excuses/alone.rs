@@ -41,7 +41,10 @@ pub(super) fn awaits_proof(record: &Record, finding: &Finding<'_>) -> Option<boo
     let since = |ms: u64| finding.at_ms.saturating_sub(ms)..finding.at_ms + IN_FLIGHT_MS;
     let is_unknown = record.statuses_in(since(NOTICE_MS)).any(|status| status.shows(&["orders_unresolved"]));
 
-    let is_delay = matches!(finding.harm, Harm::OrderHeldBack | Harm::CoverWithheld | Harm::StandInLeft);
+    let is_delay = matches!(
+        finding.harm,
+        Harm::OrderHeldBack | Harm::CoverWithheld | Harm::StandInLeft | Harm::StopTooLarge
+    );
     Some(is_delay && is_unknown && record.has_outage_in(since(RECOVERY_MS)))
 }
 
