@@ -29,7 +29,7 @@ groups:
           runbook: docs/runbooks.md#tenureexchangeunreachable
 
       ## Meaning: The circuit breaker of the exchange has not been closed for a minute.
-      ## Impact: New orders are refused with `BREAKER_OPEN`. Protected stops stay.
+      ## Impact: New orders are refused with `BREAKER_OPEN`. Protective stops stay.
       ## Diagnosis: `tenure breaker history` shows how it came to that.
       ## Remedy: Follow docs/problems.md#breaker_open.
       - alert: TenureBreakerOpen
@@ -55,7 +55,7 @@ groups:
           runbook: docs/runbooks.md#tenureratelimitnear
 
       ## Meaning: The account has taken no orders for a minute, and no operator has ordered that.
-      ## Impact: Its orders are refused. Cancels pass, and protected stops stay.
+      ## Impact: Its orders are refused. Cancels pass, and protective stops stay.
       ## Diagnosis: The line `stopped` of `tenure status` has the cause.
       ## Remedy: Follow docs/problems.md#account_closed.
       - alert: TenureAccountClosed
