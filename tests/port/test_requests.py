@@ -52,10 +52,10 @@ class Requests(DeskTest):
         super().setUp()
 
         # A position that an earlier test has left could get a stand-in stop at any moment.
-        for position in self.desk.run("position list"):
-            if position["strategy"] and (quantity := Decimal(position["quantity"])):
-                named = f"--account main --strategy {position['strategy']} --symbol {position['symbol']}"
-                self.desk.run(f"position adjust {named} --by {-quantity} --reason test --yes")
+        for position in self.desk.run("position list --strategy grid"):
+            if quantity := Decimal(position["quantity"]):
+                of_grid = f"--account main --strategy grid --symbol {position['symbol']}"
+                self.desk.run(f"position adjust {of_grid} --by {-quantity} --reason test --yes")
         unfinished = ("SUBMITTING", "OPEN", "PENDING_CANCEL")
         eventually(lambda: all(self.desk.orders()[order_id]["status"] not in unfinished for order_id in self.desk.stand_ins()))
         self.port = Port(self, self.desk)
@@ -458,8 +458,8 @@ class Requests(DeskTest):
         self.addCleanup(server.shutdown)
         return server
 
-    def echoing_port(self):
-        return Port(self, self.desk, strategy="other", flags=f"--exchange-url http://127.0.0.1:{self.serve(Echo).server_port}")
+    def echoing_port(self, strategy="other"):
+        return Port(self, self.desk, strategy=strategy, flags=f"--exchange-url http://127.0.0.1:{self.serve(Echo).server_port}")
 
     def test_market_data_uses_the_proxy(self):
         proxy, login = self.serve(Proxy), self.desk.directory / "proxy.login"
@@ -499,7 +499,8 @@ class Requests(DeskTest):
         eventually(lambda: port.raw("GET", f"/api/v3/ping?used={PUBLIC_WEIGHT_MAX}", headers=GZIP).status == 429)
 
     def test_refused_read_brings_stand_in(self):
-        port = self.echoing_port()
+        self.port.holder.stop()
+        port = self.echoing_port("grid")
         port.ok("POST order", MARKET)
         stop = port.ok("POST order", {**MARKET, "side": "SELL", "type": "STOP_LOSS", "stopPrice": "50000"})
         earlier = self.desk.stand_ins()

@@ -145,12 +145,17 @@ impl Round<'_> {
         self.resume().await
     }
 
-    /// The venue is renamed to a kind of futures. Its Spot account must then take no orders.
+    /// The venue is renamed to a kind of futures. The present build refuses that. After the release has
+    /// stored it, the Spot account must take no orders.
     async fn futures_kind(&self) -> Result<()> {
         let set_kind = |kind: &'static str| {
             self.accounts.change(move |desk| desk["venues"][VENUE]["kind"] = kind.into())
         };
-        set_kind("binance-futures").await?;
+        if let Err(error) = set_kind("binance-futures").await {
+            ensure!(error.to_string().contains("binance-futures is unknown"), error);
+            return Ok(());
+        }
+
         let submitted = self.accounts.trader.submit(MARKET).await?;
         let is_refused = submitted.stderr.contains("UNRECONCILED") && submitted.stderr.contains("futures");
         ensure!(is_refused, "{submitted:?}");

@@ -181,7 +181,10 @@ pub(crate) fn on(desk: &mut DeskMut<'_>, event: Event<'_>) {
         Event::BotsFailed { leases, silent_ms } => owed_stops::note_failed_bots(desk, leases, silent_ms),
         Event::BotHeldBack(lease) => owed_stops::note_held_back_bot(desk, lease),
         Event::PositionLowered { position, is_assignment } => {
-            oversold::note_lowered(desk, position, is_assignment)
+            if desk.risk().sells_only_own_coins(position) {
+                oversold::note_lowered(desk, position, is_assignment);
+                watches::note_lowered(desk, position);
+            }
         }
         Event::Reconfigured(before) => {
             let moved = owed_stops::moved_before_their_stop(desk.view());

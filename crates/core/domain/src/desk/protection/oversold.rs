@@ -14,7 +14,7 @@ use crate::trading::{PositionKey, Total};
 /// Follows an operator's command that has lowered a position. `is_assignment`: it has given it trades.
 pub(super) fn note_lowered(desk: &mut DeskMut<'_>, key: &PositionKey, is_assignment: bool) {
     let view = desk.view();
-    if !view.risk().sells_only_own_coins(key) || !view.acts_for(&key.account) {
+    if !view.acts_for(&key.account) {
         return;
     }
 

@@ -339,7 +339,16 @@ pub(crate) fn position_losing_stop(desk: DeskView<'_>, order: &Order) -> Option<
     let awaits_confirmation = desk.clock.level >= level::SUCCESSORS_ARE_CONFIRMED
         && stop.market == Market::Linear
         && stop.is_reducing();
-    let is_successor = |other: &Row| other.id > stop.id && (other.venue.is_alive() || !awaits_confirmation);
+
+    // A stand-in from before the cancel is for another part of the position.
+    let is_for_other_part = |other: &Row| {
+        desk.clock.level >= level::SAFE_DEFAULTS
+            && other.is_closing
+            && Some(&other.id.0) < stop.cancels.first()
+    };
+    let is_successor = |other: &Row| {
+        other.id > stop.id && !is_for_other_part(other) && (other.venue.is_alive() || !awaits_confirmation)
+    };
     let has_successor = PositionStops::of(desk, &key).of_kind(StopKind::StopLoss).any(is_successor);
     (!has_successor && !desk.is_in_mass_cancel(stop)).then_some((key, end))
 }

@@ -19,8 +19,8 @@ use std::collections::VecDeque;
 use crate::LogTime;
 use crate::limits::{
     BREAKER_CALLS_MIN, BREAKER_FAILED_PERCENT, BREAKER_FAILURES_IN_A_ROW, BREAKER_PAUSE_MS,
-    BREAKER_PAUSE_MS_MAX, BREAKER_RECOVERY_MS, BREAKER_STABLE_MS, BREAKER_WINDOW_MS, TRIAL_ANSWER_MS_MAX,
-    TRIAL_MS_MAX, TRIAL_ORDERS,
+    BREAKER_PAUSE_MS_MAX, BREAKER_RECOVERY_MS, BREAKER_STABLE_MS, BREAKER_WINDOW_MS, EARLY_TRIAL_INTERVAL_MS,
+    TRIAL_ANSWER_MS_MAX, TRIAL_MS_MAX, TRIAL_ORDERS,
 };
 use crate::trading::breaker::{Breaker, BreakerTransition, Phase, RETRY_AFTER_MS_MIN};
 
@@ -61,6 +61,8 @@ pub struct VenueFailures {
     answered_since: Option<LogTime>,
     /// End of the pause that has had its early trial. It outlasts the phases of that pause.
     tried_until: Option<LogTime>,
+    /// Time from which that pause can have another one.
+    next_trial_at: LogTime,
 }
 
 /// Recent calls of one kind.
@@ -195,19 +197,21 @@ impl VenueFailures {
         self.reset_for(transition_to(phase, breaker))
     }
 
-    /// Returns whether failed orders hold the breaker open, and its pause has had no early trial.
+    /// Returns whether failed orders hold the breaker open, and its pause has had no recent early trial.
     pub fn allows_early_trial(&self, now: LogTime, breaker: &Breaker) -> bool {
-        is_opened_by_orders(breaker) && now < breaker.until && self.rest_of_tried_pause(now).is_none()
+        let is_due = self.rest_of_tried_pause(now).is_none() || now >= self.next_trial_at;
+        is_opened_by_orders(breaker) && now < breaker.until && is_due
     }
 
     /// Begins the trial before the pause has ended, because test orders were answered. They do not prove that
-    /// orders work, so a pause has only one such trial.
+    /// orders work, so such trials are [`EARLY_TRIAL_INTERVAL_MS`] apart.
     pub fn begin_early_trial(
         &mut self,
         now: LogTime,
         breaker: Option<&Breaker>,
     ) -> Option<BreakerTransition> {
         self.tried_until = Some(breaker.filter(|breaker| self.allows_early_trial(now, breaker))?.until);
+        self.next_trial_at = now.plus_ms(EARLY_TRIAL_INTERVAL_MS);
         self.reset_for(transition_to(Phase::HalfOpen, breaker))
     }
 
@@ -297,7 +301,7 @@ impl VenueFailures {
     /// Resets the counts, because those of one phase mean nothing in the next. Returns the transition for the
     /// caller to pass on.
     fn reset_for(&mut self, transition: BreakerTransition) -> Option<BreakerTransition> {
-        *self = Self { tried_until: self.tried_until, ..Self::default() };
+        *self = Self { tried_until: self.tried_until, next_trial_at: self.next_trial_at, ..Self::default() };
         Some(transition)
     }
 }

@@ -4,7 +4,9 @@
 //!
 //! `bare_after` returns the time for which the end of a stop has left its position unprotected.
 
-use super::record::{Command, Order, Purpose, Record, Request, Status};
+use rust_decimal::Decimal;
+
+use super::record::{Command, NEVER, Order, Purpose, Record, Request, Status};
 use super::{Finding, Harm, IN_FLIGHT_MS, NOTICE_MS, SILENT_STREAM_MS};
 
 /// Problems that report a lost stop. They must name the strategy or its symbol.
@@ -42,7 +44,9 @@ pub(super) fn find(record: &Record) -> Vec<Finding<'_>> {
 
 /// Finds the answers of `status` that do not name a position although it has been without `stop` too long.
 fn lost_stop<'a>(record: &'a Record, stop: &'a Order) -> Vec<Finding<'a>> {
-    let Some(bare) = record.bare_after(stop) else { return Vec::new() };
+    let Some(bare) = record.bare_after(stop).filter(|_| !is_filled_at_trigger(record, stop)) else {
+        return Vec::new();
+    };
 
     // A bot is free to do without a stop. It has lost one only when its next order fails.
     let (lost_ms, request) = match record.cancel_by_bot(stop).filter(|_| bare.start == stop.closed_ms) {
@@ -68,6 +72,13 @@ fn lost_stop<'a>(record: &'a Record, stop: &'a Order) -> Vec<Finding<'a>> {
         .filter(|status| !reports_lost_stop(record, status, &stop.strategy))
         .map(finding)
         .collect()
+}
+
+/// Returns whether a stop has done its work. What is left of the position never had that stop.
+fn is_filled_at_trigger(record: &Record, stop: &Order) -> bool {
+    let fills =
+        record.trades.iter().filter(|trade| trade.order == stop.id && trade.at_ms <= stop.triggered_ms);
+    stop.triggered_ms < NEVER && fills.map(|trade| trade.quantity).sum::<Decimal>() == stop.quantity
 }
 
 /// Returns whether a strategy has sold all that a stop covered. The rest of its position never had that stop,

@@ -155,13 +155,31 @@ fn failed_early_trial_resumes_the_pause() {
     bench.now_ms += 6_000;
     assert_eq!(bench.decide(VenueFailures::begin_early_trial), Phase::HalfOpen);
     assert_eq!(bench.fail_orders(1), Phase::Open);
-    assert_eq!(bench.decide(VenueFailures::begin_early_trial), Phase::Open, "one in a pause");
+    assert_eq!(bench.decide(VenueFailures::begin_early_trial), Phase::Open, "too soon");
     bench.wait_out_pause();
     assert_eq!(bench.now(), until);
 
     // The ordinary trial fails, and the next pause has an early one again.
     bench.fail_orders(1);
     assert_eq!(bench.decide(VenueFailures::begin_early_trial), Phase::HalfOpen);
+}
+
+#[test]
+fn long_pause_has_further_early_trials() {
+    let mut bench = Bench::default();
+    bench.fail_orders(BREAKER_FAILURES_IN_A_ROW);
+    bench.wait_out_pause();
+    bench.fail_orders(1);
+    let until = bench.breaker.as_ref().unwrap().until;
+
+    for _ in 0..2 {
+        assert_eq!(bench.decide(VenueFailures::begin_early_trial), Phase::HalfOpen);
+        bench.fail_orders(1);
+        bench.now_ms += EARLY_TRIAL_INTERVAL_MS - 1;
+        assert_eq!(bench.decide(VenueFailures::begin_early_trial), Phase::Open);
+        bench.now_ms += 1;
+    }
+    assert_eq!(bench.breaker.as_ref().unwrap().until, until);
 }
 
 /// The first answer is that of an order from before the opening, and the last that of a stop or an exit.

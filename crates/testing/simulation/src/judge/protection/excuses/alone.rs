@@ -5,7 +5,7 @@ use crate::judge::protection::{Finding, Harm, IN_FLIGHT_MS, NOTICE_MS, RECOVERY_
 
 /// Excuses a refusal while an operator holds the breaker open, or while the cluster reads the account anew
 /// for a changed desk or after a restore. A sale by hand excuses a refusal until it is assigned, but never a
-/// missing stop.
+/// missing stop. A tripped breaker also holds back the smaller successor of a stop.
 pub(super) fn operator_acts(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let is_recent = |at_ms: u64| (at_ms..at_ms + RECOVERY_MS).contains(&finding.at_ms);
     let is_tripped = recent_commands(record, finding).any(|it| it.act == Act::Restrict(Control::Breaker));
@@ -23,6 +23,7 @@ pub(super) fn operator_acts(record: &Record, finding: &Finding<'_>) -> Option<bo
     let is_delay = matches!(finding.harm, Harm::OrderHeldBack | Harm::CoverWithheld);
     Some(
         is_delay && (is_tripped || is_changed || is_restored)
+            || finding.harm == Harm::StopTooLarge && is_tripped
             || finding.harm == Harm::OrderHeldBack && is_in_doubt,
     )
 }

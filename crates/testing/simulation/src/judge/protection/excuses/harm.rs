@@ -11,7 +11,9 @@ use crate::judge::protection::{Finding, Harm, IN_FLIGHT_MS, NOTICE_MS, Obstacle,
 /// Time that the cluster needs to prove that the exchange never had an order.
 const PROOF_MS: u64 = 24_000;
 
-/// Excuses the cancel of a stop that an operator has asked for: with `--all-stops`, or with `--force`.
+/// Excuses the cancel of a stop that an operator has asked for: with `--all-stops`, or with `--force`. One who
+/// has forced a cancel and acknowledges that lets the position go without a stop, so a pending cancel of its bot
+/// goes on too.
 pub(super) fn cancel_on_request(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let mut commands = record.in_force(&finding.subject, finding.at_ms);
     let is_of_all = commands.any(|command| command.act == Act::MassCancel { keeps_stops: false });
@@ -19,7 +21,24 @@ pub(super) fn cancel_on_request(record: &Record, finding: &Finding<'_>) -> Optio
     let forced = Act::ForceCancel(finding.order?.id.clone());
     let is_forced =
         record.commands.iter().any(|command| command.act == forced && command.sent_ms <= finding.at_ms);
-    Some(is_any_cancel(finding.harm) && (is_of_all || is_forced))
+    let is_given_up =
+        matches!(finding.harm, Harm::NextStopRefused(_)) && was_given_up(record, finding.order?);
+    Some(is_any_cancel(finding.harm) && (is_of_all || is_forced) || is_given_up)
+}
+
+/// Returns whether an operator has forced a cancel in the position of a stop, and has acknowledged that while the
+/// bot's cancel of this stop was pending.
+fn was_given_up(record: &Record, stop: &Order) -> bool {
+    let mut accepted =
+        record.requests.iter().filter(|request| request.answer == Answer::Accepted(stop.id.clone()));
+    let Some(cancel) = accepted.find(|request| request.cancels.is_some()) else { return false };
+
+    let opened_ms = record.flat_ms(&stop.strategy, cancel.sent_ms);
+    let mut earlier = record.commands_in(&stop.strategy, opened_ms..cancel.sent_ms);
+    let mut later = record.commands_in(&stop.strategy, cancel.sent_ms..stop.closed_ms);
+    let is_own = |id: &str| record.order(id).is_some_and(|order| order.strategy == stop.strategy);
+    earlier.any(|command| matches!(&command.act, Act::ForceCancel(id) if is_own(id)))
+        && later.any(|command| command.act == Act::AcknowledgeLostStop && command.sent_ms >= cancel.sent_ms)
 }
 
 /// Excuses the cancel of a Spot stop that would have sold the holdings, and the smaller stop in its place. An
@@ -105,12 +124,13 @@ fn end_of_outages(record: &Record, at_ms: u64) -> Option<u64> {
     Some(outages_end_ms)
 }
 
-/// Excuses the cancel of a stop that the cluster had put back, if the bot requested a stop or an exit while
-/// it was open, and was not refused.
+/// Excuses the cancel of a stop that the cluster had put back, if the bot's request for a stop or an exit was
+/// under way while it was open, and was not refused.
 pub(super) fn stop_gave_way(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let stop = finding.order?;
     let has_successor = record.stops_and_exits(&stop.strategy).any(|request| {
-        (stop.placed_ms..=stop.closed_ms).contains(&request.sent_ms) && request.reasons().is_empty()
+        let is_meanwhile = request.sent_ms <= stop.closed_ms && stop.placed_ms <= request.answered_ms;
+        is_meanwhile && request.reasons().is_empty()
     });
     Some(is_cancel(finding.harm) && record.is_of_cluster(stop) && has_successor)
 }
