@@ -119,8 +119,8 @@ reasons! {
     /// * Next: Use a new key.
     KeyExpired = "KEY_EXPIRED", FailedPrecondition;
     /// The key is too old to be checked for a duplicate. An earlier order may have it.
-    /// * Next: Look the order up by its key, and after a restore among the restored orders. If there is none, use
-    ///   a new key that begins with the present time.
+    /// * Next: Look the order up by its key, and after a restore among the restored orders. If there is none,
+    ///   use a new key that begins with the present time.
     KeyTooOld = "KEY_TOO_OLD", FailedPrecondition;
     /// The account and strategy trade under another lease.
     /// * Next: Use the lease that the message names.

@@ -66,7 +66,8 @@ proptest! {
     }
 }
 
-/// Generates the commands that keep, remove or rename the strategy `mm`, and the holder of its coins after them.
+/// Generates the commands that keep, remove or rename the strategy `mm`, and the holder of its coins after
+/// them.
 fn desk_change() -> impl Strategy<Value = (Vec<&'static str>, &'static str)> {
     let removal = vec!["drop mm", "strategy new lease=new protect_positions=true", "configure"];
     let renaming = [removal.clone(), vec!["adjust \"2\" to=new", "adjust \"-2\" to=mm"]].concat();

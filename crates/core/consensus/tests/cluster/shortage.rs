@@ -179,8 +179,8 @@ async fn shortage_traps_nobody_in_any_form() {
 
 #[tokio::test(start_paused = true)]
 async fn runaway_bot_leaves_reserve_to_others() {
-    // The memory has 1 MiB for exits, and half of that holds 150 orders. The disk has a quarter of its reserve
-    // and of the 2 MiB of ballast that the log has given up.
+    // The memory has 1 MiB for exits, and half of that holds 150 orders. The disk has a quarter of its
+    // reserve and of the 2 MiB of ballast that the log has given up.
     for (shortage, orders_max) in [(Shortage::Memory, 150), (Shortage::Disk, 226)] {
         let desk = Desk::short_of(shortage).await;
         let token = desk.token;

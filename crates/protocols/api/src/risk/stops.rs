@@ -97,7 +97,8 @@ pub(super) fn failed(state: &State, position: &PositionKey, order: OrderId) -> D
     )
 }
 
-/// Describes a stop that would sell holdings. The cluster replaces it if an operator has lowered its position.
+/// Describes a stop that would sell holdings. The cluster replaces it if an operator has lowered its
+/// position.
 pub(super) fn too_large(state: &State, position: &PositionKey, order: OrderId) -> Description {
     let held = state.trading().held(position);
     let next = if state.trading().configuration.is_direct(&position.account) {

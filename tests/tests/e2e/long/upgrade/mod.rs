@@ -160,7 +160,7 @@ fn nodes_upgrade_one_by_one_under_load() {
         let status = group.wait_equal_digests().await?;
         let asks_to_finish = status.problems.iter().any(|problem| problem["next"] == "tenure upgrade finish");
         ensure!(asks_to_finish == RAISES_LEVEL, "{status:?}");
-        refusals::remove_gateway_account(group.desk.nodes[0].file.first_port).await?;
+        refusals::remove_problems(group.desk.nodes[0].file.first_port).await?;
         let finished = group.cli.json(&["upgrade", "finish", "--reason", "all is well", "--yes"]).await?;
         ensure!(finished == json!({ "level": wire::FORMAT_VERSION }), "{finished}");
         group.apply_changes(1).await?;

@@ -150,10 +150,14 @@ async fn configure(port: u16) -> Result<()> {
     Ok(())
 }
 
-/// Removes the account whose exchange no node knows: `tenure status` reports that as a problem.
-pub(super) async fn remove_gateway_account(port: u16) -> Result<()> {
+/// Removes the gateway account and the limits on prices, whose exchange no node reads: `tenure status`
+/// reports both as problems.
+pub(super) async fn remove_problems(port: u16) -> Result<()> {
     let mut desk = shown(port).await?;
     desk.accounts.retain(|account| account.id != "gateway");
+    for account in desk.accounts.iter_mut().filter(|account| account.id == TIGHT) {
+        account.limits = None;
+    }
     for strategy in &mut desk.strategies {
         strategy.accounts.retain(|account| account != "gateway");
     }

@@ -108,11 +108,15 @@ pub(super) fn note_authorized(desk: &mut DeskMut<'_>, order: OrderId) {
     // The open orders already contain the order, so it adds no quantity.
     let class = desk.risk().classify(intent, Total::ZERO);
 
+    // A stand-in does not show that the bot has corrected its quantity.
+    let is_of_cluster = desk.orders.get(order).is_some_and(|order| order.is_closing);
+    let ends_excess = class.is_exit() && !(is_of_cluster && desk.risk().sells_only_own_coins(&key));
+
     // Under protection a new stop counts only once the exchange has confirmed it.
     let replaces_stop = class == Class::ProtectiveStop && !desk.view().is_under_protection(&key.account);
     change_incidents(desk, key, |incidents| {
         incidents.refused_exit = incidents.refused_exit.filter(|_| !class.is_exit());
-        incidents.excess_sales = incidents.excess_sales.filter(|_| !class.is_exit());
+        incidents.excess_sales = incidents.excess_sales.filter(|_| !ends_excess);
         incidents.canceled_stop = incidents.canceled_stop.filter(|_| !replaces_stop);
         incidents.failed_stop = incidents.failed_stop.filter(|_| !replaces_stop);
     });

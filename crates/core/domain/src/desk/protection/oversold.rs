@@ -1,5 +1,5 @@
-//! Records the *oversold* positions on Spot: those that an operator has lowered below their stops. The cluster
-//! makes only their stops smaller.
+//! Records the *oversold* positions on Spot: those that an operator has lowered below their stops. The
+//! cluster makes only their stops smaller.
 //!
 //! Any other stop that exceeds its position can be meant to: it protects the holdings, its position is on the
 //! way to a renamed strategy, or its bot is leaving the cluster.
@@ -28,6 +28,9 @@ pub(super) fn note_lowered(desk: &mut DeskMut<'_>, key: &PositionKey, is_assignm
     // Once the position of a renamed strategy is closed, its stops count under the old name again.
     let mut oversold = below_their_stops(view, key);
     oversold.retain(|other| other == key || (is_flat(key) && is_stranded(other) && is_flat(other)));
+
+    // Without its record, a stranded position that was sold would seem to have moved to a neighbour.
+    oversold.extend(is_stranded(key).then(|| key.clone()));
     desk.trading.protection.oversold.extend(oversold);
 }
 

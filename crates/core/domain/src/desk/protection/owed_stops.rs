@@ -163,8 +163,8 @@ pub(super) fn note_failed_bots(desk: &mut DeskMut<'_>, leases: &BTreeSet<Key>, s
     }
 }
 
-/// Follows a read that the exchange port has refused. Its bot backs off, maybe between the cancel of a stop and
-/// the next one.
+/// Follows a read that the exchange port has refused. Its bot backs off, maybe between the cancel of a stop
+/// and the next one.
 pub(super) fn note_held_back_bot(desk: &mut DeskMut<'_>, lease: &LeaseName) {
     for key in positions_expecting_stop(desk.view()) {
         if desk.view().is_traded_under(&key, lease) {

@@ -186,7 +186,12 @@ fn stops_within_position(
             Some(StopKind::Unactivated) => 1,
             Some(StopKind::TakeProfit) => 2,
         };
-        (is_in_scope(order), rank, !order.venue.is_alive())
+
+        // The report that a list has ended can follow the fill of its target, which has lowered the position.
+        let is_outgrown_list = desk.clock.level >= level::SAFE_DEFAULTS
+            && order.list().is_some()
+            && Total::from(order.open_quantity().unwrap_or_default()) > protectable;
+        (is_in_scope(order), rank, !order.venue.is_alive(), is_outgrown_list)
     });
 
     // Each order takes its part of the position in turn. `committed` is the part that is taken.
@@ -268,9 +273,10 @@ pub(crate) fn current_holder(desk: DeskView<'_>, key: PositionKey) -> PositionKe
     }
 
     // A position is stranded if the desk no longer has its names. It has moved once at most dust is left
-    // of it.
+    // of it, unless it was sold.
     let is_stranded = configuration.missing_name(&key).is_some();
-    if !is_stranded || !desk.is_dust(&key, desk.trading.held(&key).absolute()) {
+    let is_sold = desk.trading.protection.oversold.contains(&key);
+    if !is_stranded || is_sold || !desk.is_dust(&key, desk.trading.held(&key).absolute()) {
         return key;
     }
 

@@ -100,8 +100,8 @@ fn has_outlasted_acknowledgement(desk: DeskView<'_>, key: &PositionKey, stop: &O
         && stop.cancels.first().is_some_and(|cancel| Some(*cancel) < acknowledged)
 }
 
-/// Follows a position that an operator has lowered. The coins that have left may be those that never had a stop,
-/// so their loss does not make up for that of a stop.
+/// Follows a position that an operator has lowered. The coins that have left may be those that never had a
+/// stop, so their loss does not make up for that of a stop.
 pub(super) fn note_lowered(desk: &mut DeskMut<'_>, key: &PositionKey) {
     let watch = desk.trading.protection.watches.get_mut(key);
     if let Some(stop) = watch.and_then(|watch| watch.ended_stop.as_mut()) {

@@ -17,7 +17,8 @@ use crate::trading::flatten::LiftedStop;
 use crate::trading::protection::StopEnd;
 use crate::trading::{Market, PositionKey, Total};
 
-/// Returns the newest stop of an oversold position whose stops exceed it together, if that can be replaced now.
+/// Returns the newest stop of an oversold position whose stops exceed it together, if that can be replaced
+/// now.
 pub(super) fn oversized_stop(desk: DeskView<'_>, key: &PositionKey, present: TermAndTime) -> Option<OrderId> {
     if !desk.trading.protection.oversold.contains(key)
         || !desk.risk().sells_only_own_coins(key)
@@ -29,8 +30,8 @@ pub(super) fn oversized_stop(desk: DeskView<'_>, key: &PositionKey, present: Ter
     // A stop that is being moved would count twice.
     let stops = own_stops(desk, key);
     let stays = |stop: &Order| {
-        stop.cancels.is_empty()
-            || protection::awaits_successor(desk, stop) && stop.status(present) != Status::PendingCancel
+        let is_wanted = !desk.has_firm_cancel(stop) || protection::awaits_successor(desk, stop);
+        is_wanted && stop.status(present) != Status::PendingCancel
     };
     let are_settled = stops.iter().all(|stop| stays(stop) && desk.orders.is_resting(stop));
     stops.last().filter(|_| are_settled && excess(desk, key) > Total::ZERO).map(|stop| stop.id)

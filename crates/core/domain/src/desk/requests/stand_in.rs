@@ -84,13 +84,14 @@ fn due_step(desk: DeskView<'_>, key: &PositionKey, present: TermAndTime) -> Opti
         return None;
     }
 
+    if let Some(stop) = resize::oversized_stop(desk, key, present) {
+        return Some(StandInStep::Resize(stop));
+    }
+
     // A lifted stop returns by itself, for the coins that its sale leaves.
     let own_stops = kill_switch::lifted_stops_of(desk, key);
     if own_stops.iter().any(|(stop, lifted)| lifted.cancel.is_some() || stop.end_at_venue().is_some()) {
         return None;
-    }
-    if let Some(stop) = resize::oversized_stop(desk, key, present) {
-        return Some(StandInStep::Resize(stop));
     }
     if let Some((stop, _)) = own_stops.iter().rfind(|(stop, _)| is_surplus(desk, key, stop)) {
         return Some(StandInStep::Withdraw(stop.id));

@@ -46,6 +46,8 @@ pub struct Record {
     pub stalls: Vec<Range<u64>>,
     /// Times in which the exchange's event streams were connected, and delivered nothing.
     pub silent_streams: Vec<Range<u64>>,
+    /// Times in which the exchange refused them.
+    pub refused_streams: Vec<Range<u64>>,
     /// Times in which the market jumped past the stops.
     pub gaps: Vec<Range<u64>>,
     /// Times at which the cluster authorised an order that the exchange then rejected, so that the ledger

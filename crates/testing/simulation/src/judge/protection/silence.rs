@@ -160,7 +160,15 @@ fn silent_stream<'a>(record: &'a Record, order: &'a Order) -> Option<Finding<'a>
     let silence = silences.find(|time| (time.start + IN_FLIGHT_MS..time.end).contains(&order.placed_ms))?;
     let due = record.statuses_in(order.placed_ms + SILENT_STREAM_MS..silence.end).next()?;
 
-    // A stream that was refused at the time of the order owes no event for it, and was reported then.
+    // A stream that was refused at the time of the order owes no event for it.
+    if record
+        .refused_streams
+        .iter()
+        .any(|time| (time.start..time.end + IN_FLIGHT_MS).contains(&order.placed_ms))
+    {
+        return None;
+    }
+
     let mut until_due = record.statuses_in(order.placed_ms.saturating_sub(NOTICE_MS)..due.answered_ms + 1);
     if until_due.any(|status| status.shows(&NO_EVENTS)) {
         return None;

@@ -93,6 +93,7 @@ impl ProtectionLoad {
             outages: times(is_outage),
             stalls: times(can_stall_cluster),
             silent_streams: times(|kind| kind == Disturbance::StreamSilent),
+            refused_streams: times(|kind| kind == Disturbance::EventsBlocked),
             end_ms: plan.end_ms,
             ..Record::default()
         };

@@ -11,9 +11,9 @@ use crate::judge::protection::{Finding, Harm, IN_FLIGHT_MS, NOTICE_MS, Obstacle,
 /// Time that the cluster needs to prove that the exchange never had an order.
 const PROOF_MS: u64 = 24_000;
 
-/// Excuses the cancel of a stop that an operator has asked for: with `--all-stops`, or with `--force`. One who
-/// has forced a cancel and acknowledges that lets the position go without a stop, so a pending cancel of its bot
-/// goes on too.
+/// Excuses the cancel of a stop that an operator has asked for: with `--all-stops`, or with `--force`. One
+/// who has forced a cancel and acknowledges that lets the position go without a stop, so a pending cancel of
+/// its bot goes on too.
 pub(super) fn cancel_on_request(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let mut commands = record.in_force(&finding.subject, finding.at_ms);
     let is_of_all = commands.any(|command| command.act == Act::MassCancel { keeps_stops: false });
@@ -26,8 +26,8 @@ pub(super) fn cancel_on_request(record: &Record, finding: &Finding<'_>) -> Optio
     Some(is_any_cancel(finding.harm) && (is_of_all || is_forced) || is_given_up)
 }
 
-/// Returns whether an operator has forced a cancel in the position of a stop, and has acknowledged that while the
-/// bot's cancel of this stop was pending.
+/// Returns whether an operator has forced a cancel in the position of a stop, and has acknowledged that while
+/// the bot's cancel of this stop was pending.
 fn was_given_up(record: &Record, stop: &Order) -> bool {
     let mut accepted =
         record.requests.iter().filter(|request| request.answer == Answer::Accepted(stop.id.clone()));
