@@ -31,6 +31,9 @@ const SCARCE_ORDERS_PER_10_SECONDS: u32 = 50;
 /// Maximum price move a second, in basis points: enough that the price reaches orders that rest near it.
 const PRICE_STEP: u32 = 5;
 
+/// Greatest notional of a quote. It is a part of what a seed means.
+const QUOTE_VALUE_MAX: u32 = 50_000;
+
 /// Leverage of a futures account. No move of a run comes near its liquidation price.
 pub(crate) const LEVERAGE: u32 = 5;
 
@@ -52,7 +55,8 @@ pub(crate) fn protected_symbols(market: Market) -> Vec<Symbol> {
 
 /// Adds a host for the exchange and starts it, in a run that trades.
 pub(crate) fn install(sim: &mut Sim<'_>, plan: &Plan) {
-    let quoting = Some(Quoting { levels: 3, step: PRICE_STEP, ..Quoting::default() });
+    let quoting =
+        Some(Quoting { levels: 3, step: PRICE_STEP, value_max: QUOTE_VALUE_MAX, ..Quoting::default() });
     let options = Options { seed: plan.seed, quoting, ..Options::default() };
 
     let options = match (plan.trading, plan.futures, &plan.protection) {
@@ -87,7 +91,13 @@ fn with_futures(mut options: Options, plan: &Futures) -> Options {
 
 fn with_protection(mut options: Options, plan: &Protection) -> Options {
     // Only the run moves the price, so that its bots know it.
-    options.quoting = Some(Quoting { levels: 1, step: 0, interval_ms: 60_000, ..Quoting::default() });
+    options.quoting = Some(Quoting {
+        levels: 1,
+        step: 0,
+        interval_ms: 60_000,
+        value_max: QUOTE_VALUE_MAX,
+        ..Quoting::default()
+    });
     options.spot.symbols = protected_symbols(Market::Spot);
     options.futures.symbols = protected_symbols(Market::OneWay);
     if plan.has_minimal_desk {

@@ -36,7 +36,7 @@ pub struct Quoting {
 
 impl Default for Quoting {
     fn default() -> Quoting {
-        Quoting { interval_ms: 1000, levels: 10, half_spread: 1, gap: 1, step: 2, value_max: 50_000 }
+        Quoting { interval_ms: 1000, levels: 10, half_spread: 1, gap: 1, step: 2, value_max: 100_000 }
     }
 }
 
