@@ -16,8 +16,8 @@ pub const TAKE_OVER_PAUSE: Duration = Duration::from_millis(20);
 /// Time for which the first comparison waits for the event stream: four round trips to a distant exchange.
 pub const SUBSCRIBE_WAIT: Duration = Duration::from_millis(400);
 
-/// Time for which an account waits for symbols that differ, before it opens without them. Most reads end
-/// sooner, and a bot that waits for the account then meets no blocked symbol.
+/// Time for which an account waits for symbols that differ and for its first prices, before it opens without
+/// them. Most reads end sooner, and a bot that waits for the account then meets no blocked symbol.
 pub const OPENING_GRACE: Duration = Duration::from_millis(500);
 
 /// Interval between two comparisons of open orders and balances while events arrive: single ones get lost

@@ -58,6 +58,17 @@ impl Controller {
         }
     }
 
+    /// Returns whether a limit needs a price that the log has never had, and this term has had no reading.
+    pub(crate) fn awaits_first_price(&self, exchange: &SharedExchange, term: u64) -> bool {
+        let needed = self.price_tolerances(exchange);
+        let price_gap = exchange.price_gap.lock().clone();
+        let state = self.0.replica.local();
+        let is_logged = |symbol: &Symbol| {
+            state.trading().market_prices.0.contains_key(&(exchange.venue.clone(), symbol.clone()))
+        };
+        needed.keys().any(|symbol| !is_logged(symbol) && price_gap.lacks(symbol, term).is_none())
+    }
+
     /// Queries the prices that are needed, and records those that have moved.
     async fn refresh_prices(&self, exchange: &SharedExchange, term: u64) -> Refresh {
         // The price gap makes `status` warn of missing prices. It is cleared if none is needed, and while the

@@ -100,8 +100,10 @@ impl Reconciler<'_> {
         }
 
         // Most reads end within the grace period. A bot that waits for the account then meets no blocked
-        // symbol.
-        if has_unread && compared_at.elapsed() < OPENING_GRACE {
+        // symbol, and no limit without a price.
+        let is_reading =
+            || has_unread || self.controller.awaits_first_price(self.handle.exchange(), self.term);
+        if compared_at.elapsed() < OPENING_GRACE && is_reading() {
             return None;
         }
         Some(blocks)

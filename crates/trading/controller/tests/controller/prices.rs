@@ -15,11 +15,14 @@ use domain::trading::limits::Limits;
 use domain::trading::{BlockCause, LimitKey, MarketPrice, Owner, Phase};
 use domain::{Action, Answer};
 use serde_json::{Value, json};
+use testing::cluster::Cluster;
 use testing::desk::audit;
 use tokio::time::{Instant, sleep};
+use venue::Adapter;
+use venue_sim::Options;
 use venue_sim::identity::ACCOUNTS;
 
-use crate::harness::{Harness, authorized_order, parse, refusal_reasons};
+use crate::harness::{Harness, authorized_order, draft, parse, refusal_reasons};
 use crate::symbols::within;
 
 /// A collar of 5 %, and no other limit.
@@ -108,6 +111,19 @@ async fn collar_follows_the_market() {
     harness.kill_leader().await;
     harness.until_reconciled().await;
     authorized_order(&order_at(&mut harness, "66000").await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn new_account_opens_with_its_price() {
+    let mut desk = draft(1);
+    desk.accounts[0].limits = COLLAR;
+    let cluster = Cluster::founded(3).await;
+    let mut harness =
+        Harness::start(cluster, Options::default(), json!({}), Adapter::BinanceSpot, desk).await;
+
+    harness.until_reconciled().await;
+    assert_eq!(recorded(&harness).await.map(|market| market.price), Some(parse("60000")));
+    authorized_order(&order_at(&mut harness, "60000").await);
 }
 
 #[tokio::test(start_paused = true)]
