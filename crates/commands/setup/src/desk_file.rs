@@ -8,6 +8,7 @@ use anyhow::Result;
 use cli_common::failure::{Exit, Failure};
 use domain::Decimal;
 use domain::trading::Configuration;
+use domain::trading::strategy::MANUAL;
 use tenure_json::desk::{Desk, Instrument};
 use toml_edit::{DocumentMut, Key};
 use wire::v1;
@@ -23,9 +24,6 @@ const SHOWN: &str = "# revision ";
 
 /// The tables that make a new file valid until it has an account.
 const EMPTY_TABLES: &str = "[venues]\n[accounts]\n[strategies]\n";
-
-/// The strategy for orders by hand and for drills.
-pub(crate) const MANUAL: &str = "manual";
 
 const GATEWAY: &str =
     "mode = \"gateway\"        # the cluster sends the orders, so no bot needs the API key\n";

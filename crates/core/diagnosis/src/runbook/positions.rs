@@ -61,7 +61,7 @@ pub(super) const RUNBOOKS: &[Runbook] = &[
         steps: &[
             "Compare the refused order in `tenure order list` with `tenure position list`. If it is larger \
              than the position, the bot may have missed a fill. Correct the trade in the bot.",
-            "If the order fits and the problem names a limit on size, set `limit_exits = false` in that \
+            "If the order fits and the problem names a limit on size, remove `limit_exits = true` from that \
              table of the desk file, and apply it.",
             "If it names the exchange or its circuit breaker, wait and keep the bot running. The cluster \
              could not sell either.",

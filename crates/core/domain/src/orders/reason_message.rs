@@ -55,7 +55,7 @@ impl fmt::Display for Reason {
             Self::Limit { limit, scope, allowed, found } => write!(f, "{limit} of {} exceeded: {found}, limit {allowed}", table_of(*scope)),
             Self::LongOnly { scope, sellable } => write!(
                 f,
-                "long_only of {} is set, and the sale exceeds the strategy's position: {sellable} is left to sell, counting its open sales",
+                "the sale exceeds the strategy's own position (long_only of {}): {sellable} is left to sell, counting its open sales",
                 table_of(*scope)
             ),
             Self::Collar { scope, allowed, found, reference } => {

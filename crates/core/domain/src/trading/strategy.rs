@@ -9,6 +9,9 @@ use crate::digest::Hasher;
 use crate::trading::limits::{Limits, feed_limits};
 use crate::{AccountId, LeaseName, StrategyId, Symbol};
 
+/// Name of the strategy that `tenure setup` writes for orders by hand, and for drills.
+pub const MANUAL: &str = "manual";
+
 /// Configuration of a strategy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Strategy {

@@ -114,7 +114,10 @@ fn note(state: &State, problem: &RiskProblem) -> v1::TradingNote {
     let (what, next) = match problem {
         RiskProblem::ExitRefused { position, limit, limits } => (
             format!("{limit} of {limits} has refused an exit of {}", named(position)),
-            format!("set limit_exits = false in {}, then: tenure desk apply FILE --reason WHY", path(limits)),
+            format!(
+                "remove limit_exits = true from {}, then: tenure desk apply FILE --reason WHY",
+                path(limits)
+            ),
         ),
         RiskProblem::PriceIgnored { position, price: IgnoredPrice { order, reported, exchange, .. } } => (
             format!(
@@ -186,7 +189,7 @@ fn note(state: &State, problem: &RiskProblem) -> v1::TradingNote {
             format!(
                 "today's fees of {amount} {asset} on account {account} do not count for daily_loss_max yet, because {asset} has no price"
             ),
-            "wait for the leader's next reading; if it lasts: tenure venue check".into(),
+            "tenure explain fees_left_out".into(),
         ),
     };
 
@@ -333,7 +336,7 @@ fn next_step(state: &State, Stranded { position, missing, quantity, open_orders 
     }
 
     if !quantity.is_zero() && !PositionStops::of(state.desk(), position).kept().is_empty() {
-        return "keep it in the desk file until it is closed: a cancel of its orders would take its stops away".into();
+        return "keep it in the desk file until it is closed, or move the position to its new strategy; see docs/desk.md#rename-or-remove-a-strategy".into();
     }
 
     // A stop can protect the position of a successor by now, or the trade of a bot that has left.

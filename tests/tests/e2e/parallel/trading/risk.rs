@@ -50,7 +50,7 @@ fn refused_exit_names_its_way_out() {
         limit_strategy(&trader, toml::toml! { notional_max = "100" limit_exits = true }).await?;
 
         let refused = trader.submit(STOP).await?.expect(8, "LIMIT")?;
-        ensure!(refused.stderr.contains("limit_exits = false"), "{refused:?}");
+        ensure!(refused.stderr.contains("without limit_exits = true"), "{refused:?}");
         trader.wait_for("status", |status| problem(status, "exit_refused").is_some()).await?;
 
         limit_strategy(&trader, toml::toml! { notional_max = "100" }).await?;

@@ -44,7 +44,7 @@ pub(super) fn note_excess_sale(desk: &mut DeskMut<'_>, intent: &Intent, reasons:
     });
 }
 
-/// Returns the first limit among the reasons that an order would pass with `limit_exits = false`.
+/// Returns the first limit among the reasons that an order would pass without `limit_exits = true`.
 pub(crate) fn limit_against_exit(
     desk: DeskView<'_>,
     intent: &Intent,

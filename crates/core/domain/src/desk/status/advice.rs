@@ -14,7 +14,7 @@ use crate::trading::{Market, Overlap, PositionKey, Total, Unassigned};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Advice {
-    /// The order is an exit, and would pass the limits on size of this scope with `limit_exits = false`.
+    /// The order is an exit, and would pass the limits on size of this scope without `limit_exits = true`.
     LimitExits(LimitScope),
     /// The order is against the position, but unassigned trades may have closed this much of it.
     Unassigned { holder: Unassigned, quantity: Total, position: PositionKey },
@@ -160,7 +160,7 @@ impl fmt::Display for Advice {
             Self::LimitExits(scope) => {
                 write!(
                     f,
-                    "this order is an exit: it passes with limit_exits = false in the limits of {scope}"
+                    "this order is an exit: it passes without limit_exits = true in the limits of {scope}"
                 )
             }
             Self::Unassigned { holder, quantity, position } => {

@@ -3,14 +3,11 @@
 use domain::State;
 use domain::orders::report::Weight;
 use domain::trading::account::{Account, AccountMode};
-use domain::trading::strategy::Strategy;
+use domain::trading::strategy::{MANUAL, Strategy};
 use domain::trading::{Holder, Market, PositionKey, Total};
 
 use crate::account::position::options;
 use crate::risk::{first_of, shorts};
-
-/// Name of the strategy that `tenure setup` writes for orders by hand.
-const MANUAL: &str = "manual";
 
 /// Returns the changes of the desk, their meaning for each strategy, and the steps that an operator should
 /// take first.
