@@ -239,6 +239,7 @@ scripts! { Script, "tests/desk_log",
     renamed_spot_strategy_keeps_stop
     renamed_strategy_keeps_its_loss
     replace
+    reported_cancel_frees_own_coins
     reported_prices
     reports
     resized_stop_outlasts_mass_cancel

@@ -71,6 +71,13 @@ impl Order {
         Some(quantity.saturating_minus(evidence.filled()).max(Decimal::ZERO))
     }
 
+    /// Returns the unfilled quantity of an order whose authorised cancel only an untrusted bot has confirmed.
+    pub(crate) fn unconfirmed_cancel(&self) -> Option<Decimal> {
+        let is_single = self.list().is_none() && self.first_alternative().is_none();
+        let is_confirmed_by_bot = self.hints.ends.canceled && !self.cancels.is_empty();
+        if is_single && is_confirmed_by_bot { self.open_quantity() } else { None }
+    }
+
     /// Returns the filled quantity less busted trades, by the reports of the venue and of bots.
     pub fn filled_quantity(&self) -> Decimal {
         self.evidence().filled()

@@ -65,6 +65,8 @@ pub struct Exposures {
     /// Fills that bots have reported beyond their authorisations, and that nothing confirms. No row counts
     /// orders.
     unauthorized: BTreeMap<PositionKey, OpenTotals>,
+    /// The part of `own` in sales whose cancel only their bot has confirmed.
+    canceled_sales: BTreeMap<PositionKey, Total>,
     /// Notionals for limits, by their quote asset.
     notional: BTreeMap<(LimitKey, Asset), Total>,
     /// Orders in memory by their terms and the time of their authorisation, for the duplicate check.
@@ -177,6 +179,12 @@ impl Exposures {
         let Some(exposure) = order.exposure() else { return };
         let mut share = exposure.share();
 
+        if let Some(quantity) = order.unconfirmed_cancel().filter(|_| exposure.side == Side::Sell) {
+            update_or_remove(&mut self.canceled_sales, order.position_key(), |sum| {
+                change.apply_to_total(sum, quantity.into())
+            });
+        }
+
         if exposure.is_reducing
             && let Some(side) = symbol_side_of(order)
         {
@@ -247,6 +255,11 @@ impl Exposures {
     /// quantities of its orders.
     pub fn unauthorized(&self, key: &PositionKey) -> OpenTotals {
         self.unauthorized.get(key).copied().unwrap_or_default()
+    }
+
+    /// Returns the quantity of a position's open sales whose cancel only their bot has confirmed.
+    pub(crate) fn canceled_sales(&self, key: &PositionKey) -> Total {
+        self.canceled_sales.get(key).copied().unwrap_or_default()
     }
 
     /// Returns the quantity and the notional, in this order, with which an order counts together with its
@@ -429,10 +442,10 @@ impl OpenTotals {
 }
 
 /// Returns whether an order can count in more sums than those of its position and its limits: an untrusted
-/// bot has reported fills, it is reducing, or it has alternatives.
+/// bot has reported on it, it is reducing, or it has alternatives.
 fn has_further_sums(order: &Order) -> bool {
     let has_alternatives = order.list().is_some() || order.first_alternative().is_some();
-    !order.hints.fills.is_empty() || order.is_reducing() || has_alternatives
+    !order.hints.is_empty() || order.is_reducing() || has_alternatives
 }
 
 /// Returns the group of an order's alternatives; `None` if it has none. Only an external order has the

@@ -40,6 +40,8 @@ pub(crate) struct Order {
     pub(crate) is_closed: bool,
     /// Whether an untrusted bot has reported the order as closed. It still counts as open.
     pub(crate) is_reported_closed: bool,
+    /// Whether that report was of a cancel.
+    pub(crate) is_reported_canceled: bool,
     /// Whether an untrusted bot has reported that the exchange never had the order.
     pub(crate) is_reported_unplaced: bool,
     /// Whether a bot and the exchange have reported one of its trades differently.
@@ -102,6 +104,7 @@ impl Order {
             is_shown: place.strategy.is_none(),
             is_closed: false,
             is_reported_closed: false,
+            is_reported_canceled: false,
             has_disputed_trade: false,
             is_reported_unplaced: false,
             has_firm_cancel: false,

@@ -28,7 +28,15 @@ impl Model {
     /// Returns the quantity that the sales of a position may have together, if one more is added that
     /// replaces none conditionally.
     pub(crate) fn room_for_sales(&self, place: Place) -> Amount {
-        self.own_coins(place) + self.doubts.offered(&self.orders, place)
+        self.own_coins(place) + self.doubts.offered(&self.orders, place).max(self.canceled_sales(place))
+    }
+
+    /// Returns the quantity of the sales whose cancel only their untrusted bot has confirmed.
+    fn canceled_sales(&self, place: Place) -> Amount {
+        let sales = self.orders.open().filter(|order| order.place == place && order.side == Side::Sell);
+        let canceled = sales.filter(|sale| sale.has_firm_cancel && sale.is_reported_canceled);
+        let single = canceled.filter(|sale| sale.other_leg.is_none());
+        single.map(|sale| (sale.quantity - sale.booked.max(sale.announced)).max(0)).sum()
     }
 
     /// Returns the cut of a sale; `None` if it fits, or if fees do not explain its excess.

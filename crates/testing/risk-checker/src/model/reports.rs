@@ -218,6 +218,7 @@ impl Order {
             self.is_closed |= is_closed || is_filled;
         } else {
             self.is_reported_closed |= is_closed;
+            self.is_reported_canceled |= matches!(fact, Fact::Canceled { .. });
             self.is_reported_unplaced |= !is_shown;
         }
     }
