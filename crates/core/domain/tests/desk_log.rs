@@ -272,6 +272,7 @@ scripts! { Script, "tests/desk_log",
     restored_trailing_stop_hides_no_loss
     restored_trailing_stop_is_a_stop
     restored_trailing_stop_is_successor
+    restored_twin_refuses_partial_exit
     restored_twin_refuses_untimed_key
     reused_id_makes_another_order
     reversal_passes_without_stop

@@ -11,7 +11,7 @@ use crate::orders::table::Row;
 use crate::orders::tombstone::Watermark;
 use crate::orders::{Intent, Order, Reason};
 use crate::trading::check::Checked;
-use crate::trading::{Class, Overlap, Owner};
+use crate::trading::{Class, Overlap, Owner, PositionKey};
 use crate::{StrategyId, level};
 
 /// Adds to the result of the pre-trade check the reasons of the key store: the order's unknown key may
@@ -46,8 +46,9 @@ pub(crate) fn refuse_lost_keys(
     }
 }
 
-/// Returns the strategy's watermark if a key without a timestamp may be that of a lost entry, because a
-/// restored order has the same terms. An exit passes: its position bounds it, and must not be trapped.
+/// Returns the strategy's watermark if a key without a timestamp may be that of a lost order, because a
+/// restored one has the same terms. No position must be trapped, so its stop passes, and so does an exit for
+/// all of it.
 fn watermark_over_restored_twin(desk: DeskView<'_>, intent: &Intent, overlap: Overlap) -> Option<i64> {
     let watermark_ms = desk.orders.tombstones.watermark(&intent.strategy)?;
     if intent.key.made_ms().is_some() || !refuses_lost_keys(desk) {
@@ -61,9 +62,16 @@ fn watermark_over_restored_twin(desk: DeskView<'_>, intent: &Intent, overlap: Ov
             && order.quantity(&order.venue) == Some(intent.quantity)
             && order.size().map(|size| size.price) == intent.price
     };
-    let is_exit = desk.risk().classify(intent, overlap.added_quantity(intent.quantity.into())).is_exit();
+    let has_twin = || desk.orders.iter().rev().take(ORDERS_AFTER_RESTORE_MAX).any(is_twin);
+    (!is_way_out(desk, intent, overlap) && has_twin()).then_some(watermark_ms)
+}
 
-    (!is_exit && desk.orders.iter().rev().take(ORDERS_AFTER_RESTORE_MAX).any(is_twin)).then_some(watermark_ms)
+/// Returns whether an order is a protective stop, or an exit that leaves at most dust.
+fn is_way_out(desk: DeskView<'_>, intent: &Intent, overlap: Overlap) -> bool {
+    let key = PositionKey::of(intent);
+    let left = desk.trading.open_trade(&key).absolute().minus(intent.quantity.into());
+    let class = desk.risk().classify(intent, overlap.added_quantity(intent.quantity.into()));
+    class == Class::ProtectiveStop || (class.is_exit() && desk.is_dust(&key, left))
 }
 
 fn refuses_lost_keys(desk: DeskView<'_>) -> bool {
