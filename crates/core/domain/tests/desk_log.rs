@@ -257,6 +257,7 @@ scripts! { Script, "tests/desk_log",
     restored_gain_stays_in_its_day
     restored_loss_counts_for_candidates
     restored_loss_outlasts_holdings
+    restored_low_counts_third_fees
     restored_position_lacks_stop
     restored_purchase_can_be_sold
     restored_sale_hides_no_low

@@ -14,15 +14,16 @@ use crate::controller::Controller;
 use crate::limits::{RECOVERING_LOSSES_PAUSE, RESTORED_LOSSES_PAUSE};
 
 impl Controller {
-    /// Searches the day's journal whenever it has grown, because an assignment moves trades to other limits.
-    /// Never returns.
+    /// Searches the day's journal whenever it has grown, because an assignment moves trades to other limits,
+    /// and when a fee has got its price. Never returns.
     pub(crate) async fn log_restored_losses(&self, term: u64) {
         let mut searched = None;
         loop {
             let (journal, is_recovering) = {
                 let state = self.0.replica.local();
                 let trading = state.trading();
-                let journal = (trading.journal.last_number, trading.configuration.revision());
+                let unpriced_fees = trading.profits.unpriced_fees.len();
+                let journal = (trading.journal.last_number, trading.configuration.revision(), unpriced_fees);
                 (is_searchable(&state, term).then_some(journal), trading.switches.is_recovering)
             };
 

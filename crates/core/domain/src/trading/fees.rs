@@ -83,6 +83,13 @@ impl Trading {
         symbols_between(venue, asset, &instrument.quote).collect()
     }
 
+    /// Returns the worth of one unit of an asset in another, by the last recorded prices.
+    pub(crate) fn last_rate(&self, account: &AccountId, from: &Asset, to: &Asset) -> Option<Decimal> {
+        let venue = self.configuration.venue_of(account)?;
+        let recorded = |symbol: &Symbol| self.market_prices.0.get(&(venue.id.clone(), symbol.clone()));
+        fee_rate(venue, from, to, |symbol| Some(recorded(symbol)?.price))
+    }
+
     /// Returns the worth of one unit of an asset in another; `None` if a symbol or its price is missing.
     fn rate(&self, account: &AccountId, from: &Asset, to: &Asset, wall_ms: i64) -> Option<Decimal> {
         let venue = self.configuration.venue_of(account)?;

@@ -4,7 +4,8 @@
 //! trade was the market's. Suppose that a bot has bought 2 at 100, and sold 1 at 80. It had lost 40 then,
 //! however far the market has risen since.
 //!
-//! Between its trades a symbol keeps its last price. Trades by hand and fees in a third asset are left out.
+//! Between its trades a symbol keeps its last price, and a fee in a third asset has its present one. Trades by
+//! hand are left out.
 
 use std::collections::BTreeMap;
 
@@ -115,7 +116,11 @@ impl<'a> Replay<'a> {
             Some((asset, fee)) if Some(asset) == instrument.held_asset() => {
                 self.add_profit(position, fee.times(price).negated());
             }
-            _ => {}
+            Some((asset, fee)) => {
+                let rate = self.trading.last_rate(&position.account, asset, &instrument.quote);
+                self.add_profit(position, fee.times(rate.unwrap_or_default()).negated());
+            }
+            None => {}
         }
     }
 
