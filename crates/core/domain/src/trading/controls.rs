@@ -224,7 +224,7 @@ words! {
         Size => "`quantity_max`, `notional_max`, `daily_notional_max`, `open_orders_max`",
         Position => "any other `position_max`",
         DailyLoss => "`daily_loss_max`",
-        LongOnly => "`long_only`",
+        LongOnly => "`long_only`, for a sale of own coins",
         ReduceOnly => "the mode `reduce-only`, the flag `reduce_only`",
         UnknownOrder => "a symbol that is closed for an unknown order",
         SavedState => "an unclaimed order, state files that are not saved",
