@@ -16,6 +16,7 @@ use wire::v1;
 use crate::lease::DATABASE;
 use crate::limits::CUT_OFF_MS;
 use crate::risk::{cancels, limit_notes, named, outside};
+use crate::standby;
 
 /// Returns the warnings about all bots.
 pub(crate) fn notes(state: &State, standbys: &Standbys) -> Vec<v1::TradingNote> {
@@ -34,7 +35,7 @@ pub(crate) fn notes(state: &State, standbys: &Standbys) -> Vec<v1::TradingNote> 
         bots::unclaimed_orders(state.desk())
             .map(|(order, position)| unclaimed(state, order, position))
             .collect(),
-        strategies().filter_map(|strategy| missing(state, strategy, report_of(strategy))).collect(),
+        strategies().filter_map(|strategy| missing(state, standbys, strategy, report_of(strategy))).collect(),
         strategies()
             .filter(|strategy| bots::is_in_crash_loop(state.desk(), state.elections(), strategy))
             .map(crash_loop)
@@ -87,7 +88,12 @@ fn unclaimed(state: &State, id: OrderId, position: &PositionKey) -> v1::TradingN
 
 /// Returns a warning if the strategy needs a bot and its lease has been free for too long. With a
 /// `standbys_min` above 0, it also warns if that bot has stopped.
-fn missing(state: &State, strategy: &Strategy, report: Option<&v1::HolderReport>) -> Option<v1::TradingNote> {
+fn missing(
+    state: &State,
+    standbys: &Standbys,
+    strategy: &Strategy,
+    report: Option<&v1::HolderReport>,
+) -> Option<v1::TradingNote> {
     let Strategy { id, lease, standbys_min, .. } = strategy;
     // `stopped` has the words with which a bot calls itself stopped. It is empty while the bot trades.
     let stopped = report.map(|report| report.stopped.as_str()).filter(|words| !words.is_empty());
@@ -102,6 +108,14 @@ fn missing(state: &State, strategy: &Strategy, report: Option<&v1::HolderReport>
         _ => return None,
     };
     let what = format!("no bot manages the position or the open orders of strategy {id}: {cause}");
+
+    // Such a bot is started already, and its own report names the cure.
+    if let Some(unfit) = standby::first_unfit(state, standbys, strategy).filter(|_| stopped.is_none()) {
+        let what = format!("{what}; {}", standby::unfitness(&unfit));
+        let next = outside::with_flatten(state, id.as_str(), "make that bot fit, or close all");
+        return Some(note(Code::BotMissing, id, what, next));
+    }
+
     let next = outside::with_flatten(state, id.as_str(), "start the bot, or close all");
     let next = if stopped.is_none() { outside::unless_bot_has_left(strategy, &next) } else { next };
     Some(note(Code::BotMissing, id, what, next))

@@ -88,6 +88,11 @@ pub(crate) fn unfitness(standby: &v1::Standby) -> String {
     format!("{} is unfit: {}", standby.holder, standby.unfit)
 }
 
+/// Returns a process that waits for the lease of a strategy, and could not start its bot.
+pub(crate) fn first_unfit(state: &State, standbys: &Standbys, strategy: &Strategy) -> Option<v1::Standby> {
+    waiting(state, standbys, strategy).into_iter().find(|standby| !standby.unfit.is_empty())
+}
+
 /// Returns the standbys of a strategy, fit or not.
 fn waiting(state: &State, standbys: &Standbys, strategy: &Strategy) -> Vec<v1::Standby> {
     let lease = state.lease(&strategy.lease.key(), state.now()).ok().flatten();
@@ -121,7 +126,7 @@ fn note(state: &State, standbys: &Standbys, strategy: &Strategy) -> Option<v1::T
         return None;
     }
 
-    let unfit = waiting(state, standbys, strategy).into_iter().find(|standby| !standby.unfit.is_empty());
+    let unfit = first_unfit(state, standbys, strategy);
     let cause = unfit.map(|standby| format!("; {}", unfitness(&standby))).unwrap_or_default();
 
     // A standby gets a free lease at once, and its bot then acts on the open trades.

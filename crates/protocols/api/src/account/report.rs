@@ -203,9 +203,7 @@ fn restored_orders(state: &State, account: &AccountId) -> Option<v1::Discrepancy
             cancels::forced(stop.id)
         )
     } else if can_adopt {
-        format!(
-            "these stops protect a position: give each back to its strategy, beginning with tenure {adopt}"
-        )
+        format!("these stops protect a position: give each back to its strategy, beginning with {adopt}")
     } else {
         "these stops protect a position: leave them until its bot is ready to place its own, see docs/backups.md#trade-again-after-a-restore".into()
     };
@@ -230,7 +228,7 @@ fn cancel_except_stops(state: &State, account: &AccountId, first: OrderId) -> St
     if open.any(|order| cancels::needed_stop(state, order).is_some_and(would_be_lost)) {
         return cancels::forced(first);
     }
-    format!("tenure kill-switch engage --scope account:{account} --cancel")
+    format!("tenure kill-switch engage --scope account:{account} --cancel; release that switch afterwards")
 }
 
 /// Returns a line for each position that belongs to no strategy.

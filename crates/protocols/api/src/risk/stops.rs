@@ -87,7 +87,17 @@ fn may_be_replaced(state: &State, position: &PositionKey, end: StopEnd) -> bool 
 }
 
 fn place_or_close(state: &State, position: &PositionKey) -> String {
-    or_close(state, position, "place a new stop")
+    // The kill switch of a restore refuses every new stop.
+    let is_recovering = state.trading().switches.is_recovering;
+    or_close(
+        state,
+        position,
+        if is_recovering {
+            "release the kill switch and let the bot place a new stop"
+        } else {
+            "place a new stop"
+        },
+    )
 }
 
 pub(super) fn failed(state: &State, position: &PositionKey, order: OrderId) -> Description {
@@ -158,6 +168,15 @@ pub(super) fn excess_sales(state: &State, position: &PositionKey) -> Description
         );
     }
 
+    // The bot's trade can be right, and the sale by hand one of the holdings.
+    if let Some(advice) = status::unassigned_trades(state.desk(), position, Side::Sell).first() {
+        let what = format!(
+            "long_only keeps refusing the stops or sales of {}, because unassigned trades may have sold its coins",
+            named(position)
+        );
+        return (what, advice.to_string());
+    }
+
     (
         format!(
             "long_only keeps refusing the stops or sales of {}, which holds {held}; its bot may have missed a sale",
@@ -224,7 +243,7 @@ fn closing_command(state: &State, position: &PositionKey) -> String {
             doubt.negated()
         };
         return format!(
-            "if trades by hand have closed it, run tenure position adjust {} --strategy {strategy} --from by-hand --by {by} --reason WHY",
+            "first assign the trades by hand, with --strategy only if they were the bot's: tenure position adjust {} --strategy {strategy} --from by-hand --by {by} --reason WHY",
             options(position)
         );
     }

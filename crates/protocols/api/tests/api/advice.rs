@@ -412,6 +412,39 @@ async fn second_bot_is_not_started_unwarned() {
 }
 
 #[tokio::test]
+async fn missing_bot_names_its_unfit_successor() {
+    let case = Case { is_futures: false, protect_positions: true, adjusted_by: None, next_name: Some("mm") };
+    let fixture = Fixture::new().await;
+    case.build(&fixture).await;
+    let unfit =
+        v1::Standby { holder: "new".into(), unfit: "its state files differ".into(), ..Default::default() };
+    fixture.replica.standbys().announce("desk", unfit);
+
+    let (_, next) = advice(&fixture).await.into_iter().find(|(code, _)| code == "bot_missing").unwrap();
+    assert!(next.starts_with("make that bot fit"), "{next}");
+}
+
+/// The bot's trade can be right, so nobody must be told to correct it.
+#[tokio::test]
+async fn refused_exits_name_the_sale_by_hand() {
+    let case = Case { is_futures: false, protect_positions: true, adjusted_by: None, next_name: Some("mm") };
+    let fixture = Fixture::new().await;
+    fixture.configure(case.desk(Some("mm"))).await;
+    adjust(&fixture, "1").await;
+    let by_hand = stop_from_outside(&fixture, PositionSide::Both).await;
+    fixture.venue_reports(by_hand, crate::futures::trade("900", "1")).await;
+
+    for key in ["a", "b", "c"] {
+        fixture.pass(Duration::from_secs(3));
+        let sale = v1::NewOrder { side: v1::Side::Sell.into(), ..fixture.gateway_order(key) };
+        fixture.submit(sale).await.unwrap_err();
+    }
+
+    let (_, next) = advice(&fixture).await.into_iter().find(|(code, _)| code == "exit_refused").unwrap();
+    assert!(next.starts_with("trades by hand of 1 count against the position"), "{next}");
+}
+
+#[tokio::test]
 async fn spare_stops_go_one_by_one() {
     for next_name in [Some("mm"), Some("new")] {
         let case = Case { is_futures: true, protect_positions: true, adjusted_by: None, next_name };
