@@ -258,6 +258,23 @@ class TakeOver(StandbyTest):
         self.desk.command(f"kill-switch engage --scope strategy:{self.name} --flatten --reason test --yes")
         await_balance("0.00000800", "0.00000000")
 
+    def test_quote_coin_is_own_in_a_position(self):
+        def add_ethbtc(desk):
+            symbols = desk["venues"]["sim"]["symbols"]
+            symbols["ETHBTC"] = {**symbols["ETHUSDT"], "quote": "BTC"}
+
+        self.desk.configure(add_ethbtc)
+        self.addCleanup(self.desk.configure, lambda desk: desk["venues"]["sim"]["symbols"].pop("ETHBTC"))
+        self.configure(limits={"long_only": True})
+        port = Port(self, self.desk, strategy=self.name, flags="--ttl 60s")
+
+        def free_btc(client):
+            return next(row["free"] for row in client.ok("GET account")["balances"] if row["asset"] == "BTC")
+
+        self.assertEqual(free_btc(port), free_btc(self.desk.client()))
+        port.ok("POST order", MARKET)
+        eventually(lambda: free_btc(port) == "0.00199800")
+
 
 class Versions(StandbyTest):
     def test_killed_writer_with_wal(self):

@@ -24,7 +24,7 @@ _numbers = itertools.count()
 class Account:
     """A venue, an account, a strategy and a lease of one name. They take the place of those of the test before."""
 
-    def __init__(self, desk, stack, symbols=(SPOT, PERPETUAL), window_ms=WINDOW_MS, is_futures=False, **limits):
+    def __init__(self, desk, stack, symbols=(SPOT, PERPETUAL), window_ms=WINDOW_MS, is_futures=False, long_only=False, **limits):
         self.desk, self.stack = desk, stack
         self.name = f"far{next(_numbers)}"
 
@@ -37,7 +37,7 @@ class Account:
             account.futures.CopyFrom(config_pb2.FuturesSettings(position_mode="POSITION_MODE_ONE_WAY", leverage=5, margin_type="MARGIN_TYPE_CROSS"))
 
         # Most tests sell without having bought.
-        limits = {"long_only": False} | limits
+        limits["long_only"] = long_only
         strategy = config_pb2.Strategy(id=self.name, accounts=[self.name], lease=self.name, limits=config_pb2.Limits(**limits))
 
         configuration = desk.show_desk().configuration

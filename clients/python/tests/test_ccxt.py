@@ -339,6 +339,17 @@ def test_failed_edit_keeps_a_reducing_stop(new_account, server):
     assert account.statuses() == ["FILLED", "CANCELED", "REJECTED", "OPEN"]
 
 
+@pytest.mark.parametrize("amount", [0.01, 0.02], ids=["position", "more"])
+def test_edit_moves_stop_of_all_own_coins(new_account, server, amount):
+    account = new_account(long_only=None)
+    bot = account.bot(server)
+    bot.create_market_buy_order(SPOT, 0.01)
+    stop = bot.create_order(SPOT, "market", "sell", 0.01, None, {"stopLossPrice": 57000})
+
+    bot.edit_order(stop["id"], SPOT, "market", "sell", amount, None, {"stopLossPrice": 58000})
+    assert [(order.trigger, order.quantity) for order in server.listed("open")] == [(58000, account.position())]
+
+
 @each_api
 def test_outage_stops_entries_and_no_exit(account, server, is_async):
     bot = account.bot(server, is_async)

@@ -263,8 +263,13 @@ class Orders:
             return await self._move_stop(old, venue_id, request)
 
         # Both are authorised or neither, so that a refusal leaves the old order in place.
-        async with self._unless_closed(old, venue_id):
-            new, gate = await self._authorize(self._strategy._replace(old, request.quantity, **self._terms(request)))
+        try:
+            async with self._unless_closed(old, venue_id):
+                new, gate = await self._authorize(self._strategy._replace(old, request.quantity, **self._terms(request)))
+        except Refused as error:
+            if not _exceeds_own_coins(error):
+                raise
+            return await self._move_sale(old, venue_id, remainder_after)
 
         try:
             filled = await self._cancel_for_edit(old, venue_id, gate.beside(venue_id))
@@ -289,6 +294,22 @@ class Orders:
         with only_logged(f"cancel order {old.order_id}, which a new stop replaces"):
             await self.cancel_order(venue_id, old.symbol)
         return answer
+
+    async def _move_sale(self, old: OrderValue, venue_id: str, remainder_after: Callable[[Decimal], Request]) -> Structure:
+        """Cancels a sale before its successor is authorised, because the strategy lacks the coins for both."""
+        async with self._unless_closed(old, venue_id):
+            old, gate = await self._authorize(self._strategy._cancel(old), venue_id)
+        filled = await self._cancel_for_edit(old, venue_id, gate)
+
+        request = remainder_after(filled)
+        try:
+            return await self._place(old.symbol, request)
+        except Refused as error:
+            if not _exceeds_own_coins(error) or filled >= old.quantity:
+                raise
+
+        # The bot asks for more than it has, and its position must not lose the stop or the exit that it had.
+        return await self._place(old.symbol, request.with_quantity(old.quantity - filled))
 
     async def _cancel_for_edit(self, order: OrderValue, venue_id: str, gate: Gate) -> Decimal:
         """Cancels an order, and returns its filled quantity once it is closed. Until then its successor could trade twice."""
@@ -356,6 +377,10 @@ class Orders:
         }
         structure: Structure = self._exchange.instance.safe_order(known, market)
         return structure
+
+
+def _exceeds_own_coins(error: Refused) -> bool:
+    return {denial.limit for denial in error.denials} == {"long_only"}
 
 
 async def _cancel_each(cancels: Sequence[Callable[[], Awaitable[Structure]]]) -> list[Structure]:

@@ -5,7 +5,7 @@ change the order behind the cluster's back is refused.
 """
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from decimal import Decimal
 from typing import Any, cast
 
@@ -43,10 +43,12 @@ class Request:
 
     def arguments_for(self, order: OrderValue) -> tuple[Any, ...]:
         """Returns the arguments for the order that was authorised. The cluster can cut a Spot sale to its position."""
-        if "cut" not in order.message.flags:
-            return self.arguments
+        return self.with_quantity(order.quantity).arguments if "cut" in order.message.flags else self.arguments
+
+    def with_quantity(self, quantity: Decimal) -> "Request":
+        """Returns the request of a Spot sale for another quantity."""
         symbol, kind, side, _, price = self.arguments
-        return symbol, kind, side, float(order.quantity), price
+        return replace(self, quantity=quantity, arguments=(symbol, kind, side, float(quantity), price))
 
 
 def decimal_of(number: float | str | Decimal) -> Decimal:
