@@ -293,6 +293,7 @@ scripts! { Script, "tests/desk_log",
     stand_in_follows_long_lease
     stand_in_follows_moved_position
     stand_in_follows_new_owner
+    stand_in_follows_overtaking_stop
     stand_in_follows_recent_fill
     stand_in_follows_refused_read
     stand_in_follows_refused_stop
@@ -315,6 +316,7 @@ scripts! { Script, "tests/desk_log",
     stand_in_outlasts_last_strategy
     stand_in_outlasts_other_stop
     stand_in_respects_partial_cover
+    stand_in_spares_later_trade
     stand_in_spares_unactivated_stop
     stand_in_waits_only_briefly
     stand_ins_are_limited
@@ -322,6 +324,7 @@ scripts! { Script, "tests/desk_log",
     stop_fill_keeps_sale_unassigned
     stop_for_part_of_position
     stop_habit_is_learned
+    stop_habit_outlasts_resting_exit
     stop_is_lost
     stop_is_lost_with_its_bot
     stop_is_lost_with_its_exit

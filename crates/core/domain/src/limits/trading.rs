@@ -278,6 +278,9 @@ pub const STAND_INS_MAX: usize = 3;
 /// purchase counts as one from before it.
 pub const ORDERS_AFTER_SALE_BY_HAND_MAX: usize = 1000;
 
+/// Number of recently changed orders that are searched for a stop that was booked before an earlier entry.
+pub const ORDERS_BEFORE_LATE_ENTRY_MAX: usize = 1000;
+
 /// Number of the newest orders in which a key without a timestamp is compared with the restored ones. A bot
 /// repeats its open requests when it starts, and so before the desk has placed that many.
 pub const ORDERS_AFTER_RESTORE_MAX: usize = 2000;

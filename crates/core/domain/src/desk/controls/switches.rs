@@ -1,6 +1,7 @@
 //! Sets kill switches, trading modes and circuit breakers.
 
 use crate::audit::truncated;
+use crate::desk::protection::{self, Event};
 use crate::desk::{DeskMut, kill_switch, requests};
 use crate::limits::NOTE_TEXT_BYTES_MAX;
 use crate::orders::reason::Mode;
@@ -41,8 +42,12 @@ pub(crate) fn set_kill_switch(
 
     // The release drops the mass cancel, so its open orders are read first.
     let mass_cancel = desk.trading.switches.mass_cancels.get(&subject).cloned().unwrap_or_default();
+    let ends_recovery = desk.trading.switches.is_recovering && subject == Subject::All;
     let switched = desk.trading.switches.release(&subject);
     requests::spare_stops(desk, mass_cancel.open.into_values().flatten());
+    if ends_recovery {
+        protection::on(desk, Event::Recovered);
+    }
     Ok(TradingAnswer::Switched(switched))
 }
 

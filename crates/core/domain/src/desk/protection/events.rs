@@ -75,6 +75,8 @@ pub(crate) enum Event<'a> {
     MassCancelBegun,
     /// The log has lost its end, by a restore or a recovery.
     Recovering,
+    /// An operator has released the kill switch that followed.
+    Recovered,
     /// These leases have another holder, or none.
     BotsEnded(&'a BTreeSet<Key>),
     /// They have expired, or their holders have released them after a failure. The holders can have been dead
@@ -177,6 +179,7 @@ pub(crate) fn on(desk: &mut DeskMut<'_>, event: Event<'_>) {
         Event::ControlsChanged => owed_stops::note_obstacles(desk),
         Event::MassCancelBegun => owed_stops::review_all(desk),
         Event::Recovering => owed_stops::forget_all(desk),
+        Event::Recovered => owed_stops::note_recovered(desk),
         Event::BotsEnded(leases) => watches::note_ended_bots(desk, leases),
         Event::BotsFailed { leases, silent_ms } => owed_stops::note_failed_bots(desk, leases, silent_ms),
         Event::BotHeldBack(lease) => owed_stops::note_held_back_bot(desk, lease),

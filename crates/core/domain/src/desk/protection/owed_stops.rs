@@ -7,16 +7,16 @@
 
 use std::collections::BTreeSet;
 
-use super::{Counted, PositionStops, position_stops, watches};
+use super::{Counted, PositionStops, position_stops, stop_habits, watches};
 use crate::desk::{DeskMut, DeskView};
-use crate::limits::{STAND_IN_WAIT_MS, UNCOVERED_MS_MAX};
+use crate::limits::{ORDERS_BEFORE_LATE_ENTRY_MAX, STAND_IN_WAIT_MS, UNCOVERED_MS_MAX};
 use crate::orders::order::Sender;
 use crate::orders::table::Row;
 use crate::orders::{Intent, Order, OrderId, Reason, Side, Status, StopKind};
 use crate::trading::protection::{OwedStop, StopEnd, StopTerms};
 use crate::trading::strategy::Strategy;
 use crate::trading::{CheckContext, Market, Overlap, PositionKey, Total};
-use crate::{Key, LeaseName, LogTime, level};
+use crate::{Key, LeaseName, LogTime, TraderId, level};
 
 // The beginning of a debt.
 
@@ -55,7 +55,7 @@ pub(super) fn note_refused_order(
     // A trailing take-profit has no terms for a stand-in, but it can replace a stop that has them.
     let is_stop = asked.is_some() || (is_valid && intent.options.trailing_delta_bps.is_some());
     let moves_stop = is_stop && matches!(overlap, Overlap::Both | Overlap::Greater { .. });
-    let meets_obstacle = asked.as_ref().is_some_and(|terms| is_obstructed(desk, &key, terms));
+    let meets_obstacle = asked.as_ref().is_some_and(|terms| is_obstructed(desk, &key, &terms.trader));
 
     // The exchange would have taken a stop that exceeds the own coins, so those are owed theirs.
     let is_too_large = reasons.iter().any(|reason| matches!(reason, Reason::LongOnly { .. }));
@@ -110,10 +110,37 @@ pub(super) fn note_fills(desk: &mut DeskMut<'_>, before: &Order, order: &Order) 
     }
     expect_next_stop_of_known_terms(desk, &key);
 
+    if let Some(terms) = terms_of_overtaking_stop(desk, &key, order) {
+        owe(desk, &key, Some(terms));
+    }
+
     // The bot of the entry can place no stop for a position that has moved to another strategy.
     if key != order.position_key() {
         owe(desk, &key, None);
     }
+}
+
+/// Returns the terms of a stop that has traded after an entry, but was booked before it. The log can learn of
+/// both only while it catches up, and the bot has then had no chance to enlarge that stop.
+fn terms_of_overtaking_stop(desk: &DeskMut<'_>, key: &PositionKey, entry: &Order) -> Option<StopTerms> {
+    let view = desk.view();
+    let has_habit = view.trading.protection.stop_habits.contains_key(key);
+    if !has_habit || last_terms(view, key).is_some() || !is_obstructed(desk, key, &entry.intent()?.trader) {
+        return None;
+    }
+
+    let traded_ms = |order: &Order| order.venue.fills.iter().filter_map(|(_, fill)| fill.venue_ms).max();
+    let entered_ms = traded_ms(entry)?;
+    let has_overtaken = |stop: &&Row| {
+        stop.is_stop_loss()
+            && stop.position_key() == *key
+            && stop.side() != entry.side()
+            && stop.venue.filled().is_positive()
+            && traded_ms(stop).or(stop.venue.venue_ms) >= Some(entered_ms)
+    };
+    let stop =
+        view.orders.changed_since(LogTime::ZERO).take(ORDERS_BEFORE_LATE_ENTRY_MAX).find(has_overtaken)?;
+    view.intent_of(stop).map(|intent| StopTerms::of(&intent))
 }
 
 /// Follows an order that has closed. An exit that is canceled frees coins, which need a stop again.
@@ -173,6 +200,16 @@ pub(super) fn note_held_back_bot(desk: &mut DeskMut<'_>, lease: &LeaseName) {
     }
 }
 
+/// Follows the release of a restore's kill switch. A position can have grown beyond its stop while the cluster
+/// was down.
+pub(super) fn note_recovered(desk: &mut DeskMut<'_>) {
+    for key in Vec::from_iter(desk.trading.protection.stop_habits.keys().cloned()) {
+        if stop_habits::requires_stop(desk.view(), &key) {
+            owe(desk, &key, None);
+        }
+    }
+}
+
 /// Returns the positions that a change of the desk has moved while their next stop was due.
 pub(super) fn moved_before_their_stop(desk: DeskView<'_>) -> Vec<PositionKey> {
     let moved =
@@ -213,16 +250,16 @@ fn expect_next_stop(desk: &mut DeskMut<'_>, key: &PositionKey) {
 }
 
 fn owe_if_obstructed(desk: &mut DeskMut<'_>, key: &PositionKey) {
-    if last_terms(desk.view(), key).is_some_and(|terms| is_obstructed(desk, key, &terms)) {
+    if last_terms(desk.view(), key).is_some_and(|terms| is_obstructed(desk, key, &terms.trader)) {
         owe(desk, key, None);
     }
 }
 
-/// Returns whether an obstacle keeps the bot of a stop from managing its position.
-fn is_obstructed(desk: &DeskMut<'_>, key: &PositionKey, terms: &StopTerms) -> bool {
+/// Returns whether an obstacle keeps the bot of a trader from managing its position.
+fn is_obstructed(desk: &DeskMut<'_>, key: &PositionKey, trader: &TraderId) -> bool {
     let wall_ms = desk.clock.wall_ms().unwrap_or_default();
     let request = CheckContext::new(desk.present(), Sender::Cluster, None, wall_ms);
-    !desk.risk().obstacles_to_exit(key, Some(&terms.trader), &request).is_empty()
+    !desk.risk().obstacles_to_exit(key, Some(trader), &request).is_empty()
 }
 
 /// Records a debt, if a part of the position has no stop although its bot has wanted one. `asked` has the

@@ -346,11 +346,13 @@ pub(crate) fn position_losing_stop(desk: DeskView<'_>, order: &Order) -> Option<
         && stop.market == Market::Linear
         && stop.is_reducing();
 
-    // A stand-in from before the cancel is for another part of the position.
+    // A stand-in that fits the position together with the stop is for another part of it.
     let is_for_other_part = |other: &Row| {
+        let together: Total = [stop, other].iter().filter_map(|it| it.open_quantity()).map(Total::from).sum();
         desk.clock.level >= level::SAFE_DEFAULTS
             && other.is_closing
-            && Some(&other.id.0) < stop.cancels.first()
+            && stop.quantity(&stop.venue).is_some()
+            && together <= desk.risk().position_to_cover(&key).absolute()
     };
     let is_successor = |other: &Row| {
         other.id > stop.id && !is_for_other_part(other) && (other.venue.is_alive() || !awaits_confirmation)

@@ -17,7 +17,8 @@ pub(super) fn requires_stop(desk: DeskView<'_>, key: &PositionKey) -> bool {
 }
 
 /// Returns whether a position that is not fully covered lacks a stop that it must have. Unless the desk asks
-/// for stops, any stop or resting exit shows that its bot has done what it wanted.
+/// for stops, any stop shows that its bot has done what it wanted. So does a resting exit, unless the bot is
+/// still trying to place a stop.
 pub(super) fn lacks_required_stop(desk: DeskView<'_>, key: &PositionKey, stops: &PositionStops<'_>) -> bool {
     if !requires_stop(desk, key) {
         return false;
@@ -28,9 +29,12 @@ pub(super) fn lacks_required_stop(desk: DeskView<'_>, key: &PositionKey, stops: 
 
     let side = desk.risk().closing_side(key);
     let is_exit = |order: &Order| order.side() == Some(side) && order.position_key() == *key;
-    is_open(desk, key)
-        && stops.cover_by(Counted::Confirmed).quantity.is_zero()
-        && !desk.orders.resting(&key.account, &key.symbol).any(|order| is_exit(order))
+    let has_exit = || desk.orders.resting(&key.account, &key.symbol).any(|order| is_exit(order));
+    let tries_stop = || {
+        let has_failed = desk.trading.protection.watches.get(key).is_some_and(|it| it.failed_stop.is_some());
+        has_failed || !stops.cover_by(Counted::All).quantity.is_zero()
+    };
+    is_open(desk, key) && stops.cover().quantity.is_zero() && (!has_exit() || tries_stop())
 }
 
 /// Follows an order that has changed. A stop against its position shows the habit.
