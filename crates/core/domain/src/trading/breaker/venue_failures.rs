@@ -231,8 +231,9 @@ impl VenueFailures {
 
     /// Counts an answered call. Closes a half-open breaker once all its trial orders are answered.
     ///
-    /// Stops and exits pass a breaker that failed orders have opened. Unlike a test order, such an order
-    /// proves that orders work, so it begins a further trial in a pause that has had its early one.
+    /// Stops and exits pass a breaker that failures have opened. Unlike a test order, such an order proves
+    /// that orders work. So it ends an outage whose calls are answered again, and begins a further trial in a
+    /// pause that has had its early one.
     fn count_answer(
         &mut self,
         now: LogTime,
@@ -241,9 +242,13 @@ impl VenueFailures {
     ) -> Option<BreakerTransition> {
         // `false`: the call has not failed.
         self.windows[call as usize].count(now, false);
+        let follows_answer = self.answered_since.is_some();
         self.answered_since.get_or_insert(now);
 
         let current = breaker.filter(|_| call == Call::Order)?;
+        if current.is_outage() && follows_answer {
+            return Some(transition_to(Phase::Closed, breaker));
+        }
         if is_opened_by_orders(current) && self.rest_of_tried_pause(now).is_some() {
             return Some(transition_to(Phase::HalfOpen, breaker));
         }

@@ -332,6 +332,21 @@ fn outage_ends_soon_after_answers_return() {
     }
 }
 
+/// A stop passes the open breaker. Once it is answered, its bot must be able to cancel the stop that it
+/// replaces. While the queries still fail, that answer proves too little.
+#[test]
+fn answered_order_ends_an_outage() {
+    let mut bench = Bench::default();
+    for _ in 0..BREAKER_FAILURES_IN_A_ROW {
+        bench.record(Call::Query, VenueCallResult::Failed);
+    }
+    assert_eq!(bench.record(Call::Order, VenueCallResult::Answered), Phase::Open);
+
+    bench.record(Call::Query, VenueCallResult::Failed);
+    assert_eq!(bench.record(Call::Query, VenueCallResult::Answered), Phase::Open);
+    assert_eq!(bench.record(Call::Order, VenueCallResult::Answered), Phase::Closed);
+}
+
 /// Queries are answered, but a cancel fails every 5 s. The venue never works for 10 s, so the breaker
 /// stays open.
 #[test]
