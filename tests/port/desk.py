@@ -135,6 +135,11 @@ class Desk(Exchange):
         """Returns the ids of the stops that the cluster has placed, because it had refused an order of the bot."""
         return {order_id for order_id, order in self.orders().items() if order["algorithm"] == "stand-in"}
 
+    def idle_stand_ins(self):
+        """Returns the ids of the stand-in stops that have not traded, which a bot does not see."""
+        stand_ins = (order for order in self.orders().values() if order["algorithm"] == "stand-in")
+        return {order["order_id"] for order in stand_ins if not Decimal(order["filled_quantity"])}
+
     def configure(self, change, node=1):
         configuration = http("GET", self.base_port + 100 * node + 80, "api/v1/config")["configuration"]
         change(configuration)

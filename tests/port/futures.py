@@ -76,7 +76,9 @@ class FuturesDesk(Desk):
         balances = self.run(f"balance list --account {self.account}")
         assert [Decimal(it["expected"]) for it in balances if it["asset"] == "USDT"] == [wallet], (balances, wallet)
 
-        orders = {it["order_id"]: (it["status"] in ("OPEN", "PARTIALLY_FILLED"), Decimal(it["filled_quantity"])) for it in logged}
+        # A bot does not see a stand-in stop until it has traded.
+        shown = [it for it in logged if it["algorithm"] != "stand-in" or Decimal(it["filled_quantity"])]
+        orders = {it["order_id"]: (it["status"] in ("OPEN", "PARTIALLY_FILLED"), Decimal(it["filled_quantity"])) for it in shown}
         return State(orders, positions, wallet)
 
 

@@ -130,9 +130,9 @@ class Scenario(DeskTest):
 
     def agree(self, bot, open_count):
         placed, (known, position) = self.desk.agreed(), bot.state()
-        self.assertEqual(known, {order_id: (status == "NEW", filled) for order_id, (status, filled) in placed.items()})
-        stand_ins = self.desk.stand_ins()
-        self.assertEqual(sum(is_open for order_id, (is_open, _) in known.items() if order_id not in stand_ins), open_count)
+        hidden = self.desk.idle_stand_ins()
+        self.assertEqual(known, {order_id: (status == "NEW", filled) for order_id, (status, filled) in placed.items() if order_id not in hidden})
+        self.assertEqual(sum(is_open for is_open, _ in known.values()), open_count)
         in_ledger = sum(Decimal(it["executedQty"]) * (1 if it["side"] == "BUY" else -1) for it in self.desk.placed())
         in_log = [Decimal(it["quantity"]) + Decimal(it["fees"].get("BTC", 0)) for it in self.desk.run("position list --strategy grid")]
         self.assertEqual((round(Decimal(position), 8), sum(in_log)), (in_ledger, in_ledger))

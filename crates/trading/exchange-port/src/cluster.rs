@@ -147,7 +147,7 @@ impl Port {
 
         // An order that has closed between the two watches is in neither of them, and in no list of open
         // orders.
-        for order in self.view.list(None, |order| !order.stage.is_closed()) {
+        for order in self.view.unclosed() {
             self.read_order(Which::OrderId(order.id), Deadline::from_now()).await?;
         }
         Ok(watch)

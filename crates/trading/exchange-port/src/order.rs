@@ -192,6 +192,12 @@ impl Order {
         })
     }
 
+    /// Returns whether it is a stop of the cluster that has not traded. The bot must not see it: a grid would
+    /// cancel it, and Freqtrade would take it for its own exit and then manage its trade no more.
+    pub(crate) fn is_idle_stand_in(&self) -> bool {
+        self.is_closing && self.terms.has_trigger() && self.fills.is_empty()
+    }
+
     /// Returns the bot's own id of the order.
     pub(crate) fn client_id(&self) -> &str {
         name::client_id(&self.key)

@@ -178,11 +178,7 @@ impl Port {
         let is_enough = |orders: &[Arc<Order>]| range.is_covered(orders, is_shown);
         let orders = self.search(symbol, Some(&range), deadline, is_enough).await?;
 
-        // Freqtrade takes each open order that it finds here for its own exit, and then manages its trade no
-        // more.
-        let is_idle_stand_in =
-            |order: &Order| order.is_closing && order.terms.has_trigger() && order.fills.is_empty();
-        let shown = orders.into_values().filter(|order| is_shown(order) && !is_idle_stand_in(order));
+        let shown = orders.into_values().filter(|order| is_shown(order) && !order.is_idle_stand_in());
         Ok(range.select(shown.map(|order| (order.id.cast_signed(), order.created_ms, order))).collect())
     }
 

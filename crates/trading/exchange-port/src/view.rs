@@ -6,7 +6,7 @@
 //!
 //! An order is *visible* to the bot from its `NEW` on. Until then it has no events and is in no list of the
 //! view, because the bot may still get an error for it. The legs of a list become visible together, and have
-//! no events while one of them is missing here.
+//! no events while one of them is missing here. A stop of the cluster becomes visible with its first fill.
 //!
 //! A *key* is the idempotency key that the port makes of a chosen name.
 
@@ -119,7 +119,7 @@ impl View {
     fn publish_if_placed(&self, orders: &mut Orders, id: u64) {
         let Some(group) = orders.group(id) else { return };
         let is_placed = group.orders().iter().any(|order| order.stage.is_placed());
-        let is_deferred = orders.deferred.contains(&group.first().key);
+        let is_deferred = orders.deferred.contains(&group.first().key) || group.first().is_idle_stand_in();
 
         if orders.is_visible(&group) || (is_placed && !is_deferred) {
             self.publish(orders, &group);
@@ -253,13 +253,21 @@ impl View {
         wanted.map(|entry| entry.order.clone()).collect()
     }
 
-    /// Returns the ids of the wanted orders of a symbol that are authorised and not closed, visible or not,
-    /// group by group.
+    /// Returns the orders that are not closed, visible or not.
+    pub(crate) fn unclosed(&self) -> Vec<Arc<Order>> {
+        let orders = self.orders.lock();
+        let all = orders.by_id.values().map(|entry| &entry.order);
+        all.filter(|order| !order.stage.is_closed()).cloned().collect()
+    }
+
+    /// Returns the ids of the wanted orders of a symbol that are authorised and not closed, also those that
+    /// are not visible yet, group by group.
     pub(crate) fn open_ids(&self, symbol: &str, is_wanted: impl Fn(&Order) -> bool) -> Vec<Vec<u64>> {
         let mut groups: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
         for Entry { order, .. } in self.orders.lock().by_id.values() {
             if matches!(order.stage, Stage::Sent | Stage::Open)
                 && order.terms.symbol == symbol
+                && !order.is_idle_stand_in()
                 && is_wanted(order)
             {
                 groups.entry(order.group_id()).or_default().push(order.id);
@@ -343,7 +351,9 @@ impl Orders {
         // Loading an order of the past is no change, and has no events. An earlier holder's port may have
         // shown an order with an unknown outcome as `NEW`, so that one is visible too.
         let is_past = self.past_id.is_none_or(|past_id| order.group_id() <= past_id);
-        let was_shown = is_past && !matches!(order.stage, Stage::Held | Stage::Denied | Stage::Rejected);
+        let is_hidden =
+            order.is_idle_stand_in() || matches!(order.stage, Stage::Held | Stage::Denied | Stage::Rejected);
+        let was_shown = is_past && !is_hidden;
 
         self.by_name.extend(order.names().into_iter().map(|name| (name, order.id)));
         let entry = Entry {
@@ -510,6 +520,27 @@ mod tests {
 
     fn stop_version(id: u64, serial: u64, status: OrderStatus, trades: &[u64]) -> v1::Order {
         v1::Order { stop_price: Some("9".into()), ..version(id, serial, status, trades) }
+    }
+
+    #[test]
+    fn stand_in_is_hidden_until_it_trades() {
+        let stand_in = |serial, status, trades| v1::Order {
+            flags: vec!["closing".into()],
+            ..stop_version(6, serial, status, trades)
+        };
+        let open = stand_in(6, OrderStatus::Open, &[]);
+
+        let view = View::new(DIALECT.order_events);
+        apply(&view, &open);
+        assert!(view.list(None, |_| true).is_empty() && view.open_ids("", |_| true).is_empty());
+        assert_eq!(view.unclosed().len(), 1);
+
+        assert_eq!(events(&[], &[open.clone(), stand_in(7, OrderStatus::Canceled, &[])]), [""; 0]);
+        // The second event is the trigger.
+        assert_eq!(
+            events(&[], &[open, stand_in(7, OrderStatus::PartiallyFilled, &[1])]),
+            ["NEW NEW 0", "NEW NEW 0", "TRADE PARTIALLY_FILLED 1"]
+        );
     }
 
     /// Returns a version of the stop 9, which takes the place of the stop 3.

@@ -4,6 +4,7 @@
 //! next stop or sale, so for the bot those coins are free.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use rust_decimal::Decimal;
 use serde_json::Value;
@@ -46,8 +47,8 @@ impl Port {
         }
 
         let is_own_stop =
-            |order: &Order| order.is_closing && order.terms.has_trigger() && !order.stage.is_closed();
-        for stop in self.view.list(None, is_own_stop) {
+            |order: &&Arc<Order>| order.is_closing && order.terms.has_trigger() && order.stage.is_placed();
+        for stop in self.view.unclosed().iter().filter(is_own_stop) {
             if let Some(instrument) = self.last_desk().rules.get(&stop.terms.symbol) {
                 *coins.0.entry(instrument.base.clone()).or_default() +=
                     stop.terms.quantity - stop.executed().quantity;
