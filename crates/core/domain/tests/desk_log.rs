@@ -139,6 +139,7 @@ scripts! { Script, "tests/desk_log",
     flatten_half_open
     flatten_lifts_stop
     flatten_nets_account
+    flatten_rest_follows_late_entry
     flatten_retries_rest
     flatten_spot
     flatten_two_symbols

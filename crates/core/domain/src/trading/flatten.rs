@@ -86,6 +86,13 @@ impl Flatten {
         self.residual_of(key).filter(|residual| residual.kind == ResidualKind::Retried)
     }
 
+    pub(crate) fn drop_closed_residuals(&mut self) {
+        self.residuals.retain(|_, residuals| {
+            residuals.retain(|residual| !residual.quantity.is_zero());
+            !residuals.is_empty()
+        });
+    }
+
     /// Adds every field to the digest, the hash by which nodes compare their states.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { pending, rounds, orders, residuals } = self;
@@ -168,8 +175,7 @@ impl Switches {
                 left = left.minus(closed);
             }
 
-            residuals.retain(|residual| !residual.quantity.is_zero());
-            flatten.residuals.retain(|_, residuals| !residuals.is_empty());
+            flatten.drop_closed_residuals();
         }
     }
 }

@@ -123,8 +123,7 @@ pub(crate) fn note_in_mass_cancels(desk: &mut DeskMut<'_>, order: &Order) {
         return;
     }
 
-    // New fills of the order make the residuals in its symbol smaller.
-    residuals::reduce_residuals(desk, order);
+    residuals::follow_fills(desk, order);
 
     let is_lift_done = desk.view().is_lifted(order) && order.end_at_venue().is_some();
     let is_gateway_order = desk.view().is_gateway_order(order);

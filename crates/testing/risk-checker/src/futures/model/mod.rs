@@ -139,6 +139,8 @@ impl Model {
             self.place(Request { reduce_only: false, origin: Origin::External, ..report.order });
         }
 
+        self.note_late_entry(label);
+
         // A report can arrive twice, so only a new trade is booked, and only a new liquidation or
         // auto-deleveraging opens a finding.
         let order = &self.orders[&label];

@@ -26,6 +26,8 @@ pub(in crate::futures) struct MassCancel {
     pub(in crate::futures) rounds: BTreeMap<Position, u32>,
     /// Position that the last flatten has left.
     residual: Option<Position>,
+    /// Positions in which an order of the mass cancel may have traded while no flatten ran.
+    late_entries: BTreeSet<Position>,
     /// Reducing stops that the end of a flatten has given up.
     given_up: BTreeSet<Label>,
 }
@@ -41,6 +43,7 @@ impl Model {
             is_drained: false,
             rounds: BTreeMap::new(),
             residual: None,
+            late_entries: BTreeSet::new(),
             given_up: BTreeSet::new(),
         };
 
@@ -72,6 +75,23 @@ impl Model {
             mass_cancel.residual = residual;
             mass_cancel.given_up.extend(given_up);
         }
+    }
+
+    /// Follows a report about an order, before the model has learned from it.
+    pub(super) fn note_late_entry(&mut self, label: Label) {
+        let order = &self.orders[&label];
+        let is_entry = self.is_in_mass_cancel(order) && !order.request.is_reducing();
+        if let Some(running) = self.mass_cancel.as_mut().filter(|running| is_entry && !running.is_flattening)
+        {
+            running.late_entries.insert(order.request.position);
+        }
+    }
+
+    /// Returns whether a flatten that has ended may still close a position, because it has missed an entry.
+    pub(in crate::futures) fn may_retry(&self, scope: Scope, position: Position) -> bool {
+        self.mass_cancel.as_ref().is_some_and(|running| {
+            running.scope == scope && !running.is_flattening && running.late_entries.contains(&position)
+        })
     }
 
     /// Accepts the cancel of a stop whose position a flatten has left, if trades have closed that position
