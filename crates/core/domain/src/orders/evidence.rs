@@ -12,6 +12,7 @@ use std::sync::LazyLock;
 
 use crate::digest::Hasher;
 use crate::orders::cancel_map::CancelMap;
+use crate::orders::fill::Fill;
 use crate::orders::fills::{Fills, Layout};
 use crate::orders::join::{either, greatest, least};
 use crate::orders::report::{
@@ -249,6 +250,17 @@ impl Evidence {
     /// Returns the quantity that was reported as filled, and whose fills are missing.
     pub fn missing(&self) -> Decimal {
         self.filled_ever().saturating_minus(self.fills.traded())
+    }
+
+    /// Returns the venue's time of a fill. The answer to a new order has only one for all its fills, which
+    /// stays the order's last if they have filled it.
+    pub(crate) fn traded_ms(&self, fill: &Fill) -> Option<i64> {
+        let is_filled_at_once = || {
+            self.ends.filled
+                && self.missing().is_zero()
+                && self.fills.iter().all(|(_, it)| it.venue_ms.is_none())
+        };
+        fill.venue_ms.or_else(|| self.venue_ms.filter(|_| is_filled_at_once()))
     }
 
     /// Returns the digest of every field.

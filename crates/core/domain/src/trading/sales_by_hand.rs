@@ -111,8 +111,10 @@ impl Trading {
         for order in
             recent.filter(|order| *order.account() == by_hand.account && *order.symbol() == by_hand.symbol)
         {
-            for (_, fill) in order.evidence().fills.iter() {
-                let Some(at_ms) = fill.venue_ms.or(order.submitted_ms()).filter(|at_ms| *at_ms > venue_ms)
+            let evidence = order.evidence();
+            for (_, fill) in evidence.fills.iter() {
+                let Some(at_ms) =
+                    evidence.traded_ms(fill).or(order.submitted_ms()).filter(|at_ms| *at_ms > venue_ms)
                 else {
                     continue;
                 };

@@ -31,15 +31,19 @@ pub(crate) fn count_fills(
 ) -> Option<PositionKey> {
     let level = desk.clock.level;
     let now_ms = desk.clock.wall_ms().unwrap_or_default();
-    let time_of = |change: &ExecutionChange| {
-        let version = before.filter(|_| change.is_undone).unwrap_or(after);
-        time_of_fill(version, change.fill.as_ref()).unwrap_or(now_ms)
+    let version_of = |change: &ExecutionChange| before.filter(|_| change.is_undone).unwrap_or(after);
+    let time_of =
+        |change: &ExecutionChange| time_of_fill(version_of(change), change.fill.as_ref()).unwrap_or(now_ms);
+    let traded_ms = |change: &ExecutionChange| {
+        let evidence = version_of(change).evidence();
+        let fill = change.fill.as_ref().and_then(|key| evidence.fills.get(key));
+        fill.and_then(|fill| evidence.traded_ms(fill)).unwrap_or_else(|| time_of(change))
     };
 
     if changes.is_empty() || !desk.trading.journal.books.contains_key(after.account()) {
         changes.iter().for_each(|change| desk.trading.count_execution(change, level));
         desk.trading.follow_sales_by_hand(
-            changes.iter().map(|change| (change, time_of(change))),
+            changes.iter().map(|change| (change, traded_ms(change))),
             desk.orders,
             level,
             desk.clock.serial,
@@ -71,7 +75,7 @@ pub(crate) fn count_fills(
         trades.push(Trade { venue_ms, change, order: Some(after.id) });
     }
 
-    book_trades(desk, without_repetitions(trades));
+    book_trades_made_at(desk, without_repetitions(trades), |trade| traded_ms(&trade.change));
     receiver
 }
 
@@ -139,10 +143,20 @@ fn without_repetitions(trades: Vec<Trade>) -> impl Iterator<Item = Trade> {
 }
 
 /// Journals trades that have counted already.
+pub(crate) fn book_trades(desk: &mut DeskMut<'_>, trades: impl IntoIterator<Item = Trade>) {
+    book_trades_made_at(desk, trades, |trade| trade.venue_ms);
+}
+
+/// Does the same. `traded_ms` decides whether a trade came before a sale by hand, and can be more exact than
+/// its time in the journal.
 ///
 /// A stand-in is taken back after the fills that replace it, if it would reduce its position. Otherwise the
 /// position could cross zero for a moment, and realise a profit that no trade has made.
-pub(crate) fn book_trades(desk: &mut DeskMut<'_>, trades: impl IntoIterator<Item = Trade>) {
+fn book_trades_made_at(
+    desk: &mut DeskMut<'_>,
+    trades: impl IntoIterator<Item = Trade>,
+    traded_ms: impl Fn(&Trade) -> i64,
+) {
     let must_wait = |trade: &Trade| {
         let books = desk.trading.journal.books.get(&trade.position().account);
         let lot = books.and_then(|books| books.lots.get(trade.position()));
@@ -155,7 +169,7 @@ pub(crate) fn book_trades(desk: &mut DeskMut<'_>, trades: impl IntoIterator<Item
 
     let level = desk.clock.level;
     desk.trading.follow_sales_by_hand(
-        trades.iter().map(|trade| (&trade.change, trade.venue_ms)),
+        trades.iter().map(|trade| (&trade.change, traded_ms(trade))),
         desk.orders,
         level,
         desk.clock.serial,
