@@ -228,9 +228,9 @@ pub const BREAKER_PAUSE_MS: u64 = 30_000;
 pub const BREAKER_PAUSE_MS_MAX: u64 = 300_000;
 pub const BREAKER_RECOVERY_MS: u64 = 600_000;
 
-/// Least time between two early trials in one pause of a breaker. The order that has failed in the first has
-/// its outcome by then, and a bot does not wait minutes to move its stop at an exchange that has recovered.
-pub const EARLY_TRIAL_INTERVAL_MS: u64 = 24_000;
+/// Least time between two early trials in one pause of a breaker. The test orders take 6 s more, so a bot can
+/// move its stop within 15 s after the exchange has recovered.
+pub const EARLY_TRIAL_INTERVAL_MS: u64 = 8_000;
 
 /// First pause of a direct account's breaker. It is shorter, because no test order can end it early.
 pub const DIRECT_BREAKER_PAUSE_MS: u64 = 10_000;

@@ -41,16 +41,16 @@ async fn open_by_failed_orders(harness: &mut Harness) {
 
 /// The pause is at least 27 s. The exchange answers test orders, although real ones still fail.
 #[tokio::test(start_paused = true)]
-async fn test_orders_begin_one_early_trial() {
+async fn test_orders_begin_early_trials() {
     let mut harness = Harness::open().await;
     open_by_failed_orders(&mut harness).await;
     within(7, "the trial", async || harness.breaker_phase().await == Some(Phase::HalfOpen)).await;
 
     harness.buy().await;
     harness.until_phase(Phase::Open).await;
-    sleep(Duration::from_secs(15)).await;
+    sleep(Duration::from_secs(6)).await;
     assert_eq!(harness.breaker_phase().await, Some(Phase::Open));
-    within(20, "the same pause ends", async || harness.breaker_phase().await == Some(Phase::HalfOpen)).await;
+    within(9, "the next trial", async || harness.breaker_phase().await == Some(Phase::HalfOpen)).await;
 }
 
 #[tokio::test(start_paused = true)]
