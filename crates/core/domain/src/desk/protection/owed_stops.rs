@@ -7,7 +7,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Counted, PositionStops, position_stops, stop_habits, watches};
+use super::{Counted, LostStop, PositionStops, lost_stop, position_stops, stop_habits, watches};
 use crate::desk::{DeskMut, DeskView};
 use crate::limits::{ORDERS_BEFORE_LATE_ENTRY_MAX, STAND_IN_WAIT_MS, UNCOVERED_MS_MAX};
 use crate::orders::order::Sender;
@@ -200,11 +200,13 @@ pub(super) fn note_held_back_bot(desk: &mut DeskMut<'_>, lease: &LeaseName) {
     }
 }
 
-/// Follows the release of a restore's kill switch. A position can have grown beyond its stop while the cluster
-/// was down.
+/// Follows the release of a restore's kill switch. A position can have grown beyond its stop while the
+/// cluster was down.
 pub(super) fn note_recovered(desk: &mut DeskMut<'_>) {
     for key in Vec::from_iter(desk.trading.protection.stop_habits.keys().cloned()) {
-        if stop_habits::requires_stop(desk.view(), &key) {
+        // A stop that has ended, or that the market has passed, is left to its bot and stays a problem.
+        let is_unexplained = matches!(lost_stop(desk.view(), &key), None | Some(LostStop::Missing));
+        if is_unexplained && stop_habits::requires_stop(desk.view(), &key) {
             owe(desk, &key, None);
         }
     }

@@ -285,8 +285,17 @@ fn update_watch(desk: &mut DeskMut<'_>, key: &PositionKey) {
             desk.view().is_dust(key, missing)
         })
     };
-    let is_replaced =
-        is_covered || ended.is_some_and(|stop| is_replaced_by(stops.presumed_cover(stop.order)));
+
+    // A stand-in for another part of the position can be as large as a stop whose cancel is deferred.
+    let is_beside_stand_in = |stop: OrderId| {
+        desk.clock.level >= level::SAFE_DEFAULTS
+            && stops.of_kind(StopKind::StopLoss).any(|other| other.is_closing && other.id > stop)
+            && desk.orders.get(stop).is_some_and(|stop| position_stops::awaits_successor(desk.view(), stop))
+    };
+    let is_replaced = is_covered
+        || ended.is_some_and(|stop| {
+            is_replaced_by(stops.presumed_cover(stop.order)) && !is_beside_stand_in(stop.order)
+        });
 
     // A strategy gets its share of the restored stops because of its ended stop. So the record must stay
     // until its own stops are enough.
