@@ -306,6 +306,17 @@ impl Record {
         self.outages.iter().any(|outage| outage.start < time.end && time.start < outage.end)
     }
 
+    /// Returns whether the desk can have lacked a strategy at some moment of `time`.
+    pub(super) fn was_removed(&self, strategy: &str, time: Range<u64>) -> bool {
+        let changes = || self.commands.iter().filter(|command| command.act == Act::ChangeDesk);
+        let is_undone =
+            |sent_ms| changes().any(|later| sent_ms < later.sent_ms && later.confirmed_ms < time.start);
+
+        let scope = format!("strategy:{strategy}");
+        changes()
+            .any(|change| change.scope == scope && change.sent_ms < time.end && !is_undone(change.sent_ms))
+    }
+
     pub(super) fn stops(&self) -> impl Iterator<Item = &Order> {
         self.orders.iter().filter(|order| order.is_stop)
     }

@@ -6,8 +6,12 @@ use super::{Finding, Harm, alone};
 
 pub(super) fn find<'a>(record: &'a Record) -> Vec<Finding<'a>> {
     let protective = record.requests.iter().filter(|request| is_needed(record, request));
-    let refused =
-        protective.chain(&record.refused_leases).filter(|request| request.is_refused_for(&["DISK_LOW"]));
+
+    // A bot can do nothing with a lease that the desk no longer names.
+    let is_of_desk =
+        |request: &&Request| !record.was_removed(&request.strategy, request.sent_ms..request.answered_ms);
+    let leases = record.refused_leases.iter().filter(is_of_desk);
+    let refused = protective.chain(leases).filter(|request| request.is_refused_for(&["DISK_LOW"]));
 
     let finding = |request: &'a Request| Finding {
         request: Some(request),

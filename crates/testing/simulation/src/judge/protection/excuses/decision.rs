@@ -12,7 +12,11 @@ use crate::judge::protection::{Finding, Harm, IN_FLIGHT_MS, RECOVERY_MS};
 pub(super) fn stand_in(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let stop = finding.order.filter(|order| order.is_stop)?;
     let needed_ms = last_need_ms(record, stop);
-    let time = record.flat_ms(&stop.strategy, needed_ms)..needed_ms;
+
+    // A sale by hand has not closed the position if it was one of the holdings.
+    let flat_ms = record.flat_ms(&stop.strategy, needed_ms);
+    let is_only_doubt = !record.doubt_at(&stop.strategy, flat_ms).is_zero();
+    let time = if is_only_doubt { record.flat_ms(&stop.strategy, flat_ms) } else { flat_ms }..needed_ms;
 
     let has_cause = was_flattened(record, &stop.strategy, &time)
         || was_refused(record, &stop.strategy, &time)
@@ -70,18 +74,8 @@ fn was_obstructed(record: &Record, stop: &Order, time: &Range<u64>) -> bool {
         commands.any(|command| command.act.control().is_some())
             || record.has_outage_in(at_ms.saturating_sub(RECOVERY_MS)..time.end)
             || has_lease_lapsed(record, &stop.strategy, at_ms..time.end + IN_FLIGHT_MS)
-            || was_removed(record, &stop.strategy, at_ms..time.end)
+            || record.was_removed(&stop.strategy, at_ms..time.end)
     })
-}
-
-/// Returns whether the desk can have lacked a strategy at some moment of `time`.
-fn was_removed(record: &Record, strategy: &str, time: Range<u64>) -> bool {
-    let changes = || record.commands.iter().filter(|command| command.act == Act::ChangeDesk);
-    let is_undone =
-        |sent_ms| changes().any(|later| sent_ms < later.sent_ms && later.confirmed_ms < time.start);
-
-    let scope = format!("strategy:{strategy}");
-    changes().any(|change| change.scope == scope && change.sent_ms < time.end && !is_undone(change.sent_ms))
 }
 
 /// Returns whether a grant or a renewal has ended in `time`, and the bot had not certainly renewed it.
@@ -99,7 +93,11 @@ pub(super) fn surplus_stand_in(record: &Record, finding: &Finding<'_>) -> Option
         record.restored_ms.is_some_and(|at_ms| (stop.placed_ms..stop.closed_ms).contains(&at_ms));
     let is_left = is_restored && record.flat_ms(&stop.strategy, stop.closed_ms) > stop.placed_ms;
 
-    let is_surplus = (record.is_of_cluster(stop) || is_left) && record.bare_after(stop).is_none();
+    // A stop that the market has passed goes once a later one covers its position.
+    let leaves_cover = record
+        .bare_after(stop)
+        .is_none_or(|bare| bare.end <= stop.closed_ms && !record.is_bare(&stop.strategy, stop.closed_ms));
+    let is_surplus = (record.is_of_cluster(stop) || is_left) && leaves_cover;
     Some(finding.harm == Harm::LateCancel && is_surplus)
 }
 
