@@ -54,8 +54,9 @@ impl RiskView<'_> {
         let committed = self.exposures.own(key).sell.plus(self.restored_sales_of(key));
         let unsold = self.own_coins(key).minus(committed);
         match overlap {
-            // The exchange can confirm a cancel seconds after the bot, whose next stop must not wait for that.
-            // A canceled sale can be the one that offers the doubt, so only the greater of the two counts.
+            // The exchange can confirm a cancel seconds after the bot, whose next stop must not wait for
+            // that. A canceled sale can be the one that offers the doubt, so only the greater of the two
+            // counts.
             Overlap::None | Overlap::Leg { .. } | Overlap::Both => {
                 unsold.plus(self.trading.offered_doubt(key).max(self.exposures.canceled_sales(key)))
             }

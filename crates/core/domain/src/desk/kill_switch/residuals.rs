@@ -12,8 +12,8 @@ use crate::trading::mass_cancel::MassCancel;
 use crate::trading::{Holder, Market, PositionKey, Subject, Total};
 use crate::{AccountId, level};
 
-/// Counts the new fills of an order for the residuals in its symbol. The table must still have the order as it
-/// was before.
+/// Counts the new fills of an order for the residuals in its symbol. The table must still have the order as
+/// it was before.
 pub(super) fn follow_fills(desk: &mut DeskMut<'_>, order: &Order) {
     let before = desk.orders.get(order.id).map(|row| row.filled_quantity()).unwrap_or_default();
     let filled = Total::from(order.filled_quantity()).minus(before.into());

@@ -4,8 +4,8 @@
 //! trade was the market's. Suppose that a bot has bought 2 at 100, and sold 1 at 80. It had lost 40 then,
 //! however far the market has risen since.
 //!
-//! Between its trades a symbol keeps its last price, and a fee in a third asset has its present one. Trades by
-//! hand are left out.
+//! Between its trades a symbol keeps its last price, and a fee in a third asset has its present one. Trades
+//! by hand are left out.
 
 use std::collections::BTreeMap;
 
