@@ -4,14 +4,13 @@ use std::collections::{BTreeMap, HashMap};
 
 use domain::desk::{books, protection};
 use domain::limits::FILLS_PER_ORDER_MAX;
-use domain::orders::amendment::Size;
 use domain::orders::command::Signing;
 use domain::orders::evidence::Evidence;
 use domain::orders::explanation;
 use domain::orders::fill::{Commission, Fill, FillKey};
 use domain::orders::fills::Fills;
 use domain::orders::id::OrderId;
-use domain::orders::intent::{Intent, OrderType};
+use domain::orders::intent::Intent;
 use domain::orders::options::Options;
 use domain::orders::order::{Authorization, Denial, Order, Sender, TermAndTime};
 use domain::orders::reason::Reason;
@@ -138,16 +137,8 @@ impl View<'_> {
             quote_quantity.is_some() && !order.is_open() && evidence.filled().is_positive();
         let quantity = if is_quantity_known { evidence.filled().to_string() } else { quantity };
 
-        // After an amendment the request no longer has the order's quantity and price. A restore can have
-        // lost the amendment, and then only the venue's terms show it.
-        let is_resized = |size: &Size| {
-            let differs = |intent: &Intent| {
-                intent.order_type == OrderType::Limit
-                    && (intent.quantity, intent.price) != (size.quantity, Some(size.price))
-            };
-            order.amendment.is_some() || order.intent().is_some_and(differs)
-        };
-        let (quantity, price) = match order.size().filter(is_resized) {
+        // After an amendment the request no longer has the order's quantity and price.
+        let (quantity, price) = match order.size().filter(|_| order.amendment.is_some()) {
             Some(size) => (size.quantity.to_string(), Some(size.price.to_string())),
             None => (quantity, price),
         };
