@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use domain::orders::OrderId;
 use domain::trading::journal::command::Assignment;
-use domain::trading::strategy::MANUAL;
 use domain::trading::{Holder, Market, PositionKey, Total, Trading, Unassigned};
 use domain::{AccountId, State, StrategyId};
 use tonic::Status;
@@ -78,8 +77,8 @@ pub(super) fn preview(
         && let Some(other) = other_trader(trading, &source, to)
     {
         return Err(Reason::Refused.status(format!(
-            "strategy {other} may have traded {symbol} too, so name the orders of strategy {to} with --orders; \
-             its bot's log has their ids, and `tenure order list` shows all with the flag restored"
+            "strategy {other} has traded {symbol} too, so name the orders of strategy {to} with --orders; \
+             its bot's log has their ids"
         )));
     }
 
@@ -110,14 +109,12 @@ pub(super) fn preview(
     })
 }
 
-/// Returns a strategy besides `to` that can have made restored trades. That for orders by hand may trade
-/// every symbol, so it counts only where it has had a position.
+/// Returns a strategy besides `to` that has ever had a position in the symbol of restored trades, and still
+/// may trade it.
 fn other_trader<'a>(trading: &'a Trading, source: &PositionKey, to: &StrategyId) -> Option<&'a StrategyId> {
     let traded = BTreeSet::from_iter(trading.position_keys());
-    let has_traded = |id: &StrategyId| traded.contains(&source.held_by(Holder::Strategy(id.clone())));
-
     let mut candidates = trading.configuration.candidates(&source.account, &source.symbol);
-    candidates.find(|id| *id != to && (id.as_str() != MANUAL || has_traded(id)))
+    candidates.find(|id| *id != to && traded.contains(&source.held_by(Holder::Strategy((*id).clone()))))
 }
 
 /// Returns whether a `quantity` of a position is a Spot sale by hand that none of these strategies has the

@@ -50,8 +50,8 @@ fn restored_purchase() -> Action {
 async fn shared_symbol_needs_named_orders() {
     let fixture = Fixture::new().await;
     let mut desk = draft("desk");
-    desk.strategies.push(Strategy { id: name("manual"), ..desk.strategies[0].clone() });
-    fixture.configure(desk.clone()).await;
+    desk.strategies.push(Strategy { id: name("other"), ..desk.strategies[0].clone() });
+    fixture.configure(desk).await;
     let entry = BalanceEntry::Opening { opened_ms: 1_000, assets: Default::default(), is_provisional: false };
     fixture.trading(TradingAction::RecordBalance { account: name("desk"), entry }).await;
 
@@ -72,16 +72,10 @@ async fn shared_symbol_needs_named_orders() {
         };
         accounts.assign(Request::new(request)).await.map(|reply| reply.into_inner().quantity)
     };
-    assert_eq!(preview(Vec::new()).await.unwrap(), "1", "nobody has ever traded the symbol by hand");
+    assert_eq!(preview(Vec::new()).await.unwrap(), "1", "no other strategy has ever traded the symbol");
 
-    // The first trade of this bot can be newer than the backup.
-    desk.strategies.push(Strategy { id: name("other"), ..desk.strategies[0].clone() });
-    fixture.configure(desk).await;
+    fixture.give_coins("other", "2").await;
     let refused = preview(Vec::new()).await.unwrap_err();
-    assert!(refused.message().starts_with("strategy other may have traded BTCUSDT too"), "{refused:?}");
-
-    fixture.give_coins("manual", "2").await;
-    let refused = preview(Vec::new()).await.unwrap_err();
-    assert!(refused.message().starts_with("strategy manual may have traded BTCUSDT too"), "{refused:?}");
+    assert!(refused.message().starts_with("strategy other has traded BTCUSDT too"), "{refused:?}");
     assert_eq!(preview(vec![order.0.0]).await.unwrap(), "1");
 }
