@@ -234,6 +234,7 @@ scripts! { Script, "tests/desk_log",
     passed_stop_stays_lost
     positions
     reference_price
+    reinstated_stop_follows_market
     removed_strategy_keeps_stop
     renamed_futures_strategy_keeps_stop
     renamed_spot_strategy_gets_fill

@@ -9,7 +9,7 @@
 //! The cancel that lifts a stop must never be repeated without a new check: by then the sale may be
 //! impossible.
 
-use super::{authorization, cancel};
+use super::{authorization, cancel, stand_in};
 use crate::desk::protection::PositionStops;
 use crate::desk::{DeskMut, DeskView, bots, kill_switch, order_store};
 use crate::limits::FLATTEN_ROUNDS_MAX;
@@ -19,7 +19,7 @@ use crate::orders::reason::Field;
 use crate::orders::table::Row;
 use crate::orders::{Intent, Order, OrderId, Reason, Side, StopKind};
 use crate::trading::flatten::LiftedStop;
-use crate::trading::protection::StopEnd;
+use crate::trading::protection::{StopEnd, StopTerms};
 use crate::trading::{Holder, Market, Overlap, PositionKey, Subject, Total};
 use crate::{Answer, Refusal, level};
 
@@ -150,7 +150,7 @@ fn reinstated_intent(desk: DeskView<'_>, stop: &Order, key: &PositionKey, wall_m
     // Copy the terms of the old stop, without its OCO list. A restored stop has no intent, only the terms
     // that the venue has reported.
     let sale = desk.closing_intent(key, Side::Sell, quantity, wall_ms)?;
-    let intent = match stop.intent() {
+    let mut intent = match stop.intent() {
         Some(original) => Intent {
             // A switch on the bot's trader must keep the bot from canceling this stop too.
             trader: if desk.clock.level >= level::STAND_IN_STOPS { &original.trader } else { &sale.trader }
@@ -178,6 +178,14 @@ fn reinstated_intent(desk: DeskView<'_>, stop: &Order, key: &PositionKey, wall_m
             }
         }
     };
+
+    // The market can have passed the stop while it was lifted.
+    if desk.clock.level >= level::REINSTATED_STOPS_FOLLOW_MARKET && intent.order_type.is_stop_loss() {
+        let StopTerms { stop_price, price, .. } =
+            stand_in::away_from_market(desk, key, StopTerms::of(&intent), wall_ms);
+        (intent.stop_price, intent.price) = (stop_price, price);
+    }
+
     // A stop with an invalid field, or whose key is taken, is not placed either.
     (intent.faults().is_empty() && desk.order_with_key(&intent).is_none()).then_some(intent)
 }

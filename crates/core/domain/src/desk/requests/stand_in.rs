@@ -143,16 +143,11 @@ fn place(desk: &mut DeskMut<'_>, key: &PositionKey, wall_ms: i64) -> Option<Orde
 }
 
 fn stand_in_intent(desk: DeskView<'_>, key: &PositionKey, terms: StopTerms, wall_ms: i64) -> Option<Intent> {
-    let side = desk.risk().closing_side(key);
-    let tick = desk.trading.configuration.instrument_of(&key.account, &key.symbol)?.tick;
-
-    // Without a price the stop stays as it is. The venue rejects one that would trigger at once.
-    let market = desk.trading.market_price(&key.account, &key.symbol, wall_ms);
-    let nearest = market.and_then(|market| nearest_trigger(market, side, tick));
     let StopTerms { trader, stop_price, price, trailing_delta_bps, working_type } =
-        away_from(terms, side, nearest);
+        away_from_market(desk, key, terms, wall_ms);
 
-    let sale = desk.closing_intent(key, side, quantity_to_place(desk, key), wall_ms)?;
+    let sale =
+        desk.closing_intent(key, desk.risk().closing_side(key), quantity_to_place(desk, key), wall_ms)?;
     let intent = Intent {
         algorithm: ALGORITHM.parse().ok()?,
         trader,
@@ -175,9 +170,20 @@ fn nearest_trigger(market: Decimal, side: Side, tick: Decimal) -> Option<Decimal
     }
 }
 
-/// Moves a stop that is nearer to the market than `nearest`, or that the market has passed. Its limit keeps
-/// its distance from the trigger.
-fn away_from(terms: StopTerms, side: Side, nearest: Option<Decimal>) -> StopTerms {
+/// Moves a stop that is too near the market, or that the market has passed, because the venue rejects one
+/// that would trigger at once. Its limit keeps its distance from the trigger. Without a price it stays as it
+/// is.
+pub(super) fn away_from_market(
+    desk: DeskView<'_>,
+    key: &PositionKey,
+    terms: StopTerms,
+    wall_ms: i64,
+) -> StopTerms {
+    let side = desk.risk().closing_side(key);
+    let instrument = desk.trading.configuration.instrument_of(&key.account, &key.symbol);
+    let market = desk.trading.market_price(&key.account, &key.symbol, wall_ms);
+    let nearest = market.zip(instrument).and_then(|(market, it)| nearest_trigger(market, side, it.tick));
+
     let shift = terms.stop_price.zip(nearest).map_or(Decimal::ZERO, |(trigger, nearest)| {
         let moved = if side == Side::Sell { trigger.min(nearest) } else { trigger.max(nearest) };
         moved.saturating_minus(trigger)
