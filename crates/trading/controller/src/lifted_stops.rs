@@ -2,7 +2,7 @@
 //!
 //! A flatten places such a stop again if its sale fails. This covers every other case: the kill switch was
 //! released, the flatten is stuck, the exchange has refused the new stop, or a stop has given way to an order
-//! that failed. It must never wait for a query.
+//! that failed. It waits for no query but, briefly, that of the prices.
 //!
 //! A reinstated or restored stop *gives way*: the cluster cancels it when its bot sells the coins.
 
@@ -34,15 +34,22 @@ impl Controller {
             // A delay counts only while orders can be sent, so that after an outage the sale gets its turn
             // first.
             let earlier = std::mem::take(&mut ready_since);
+            let mut ripe = Vec::new();
             for (stop, LiftedStop { position, cancel, .. }, delay) in self.ready_stops(handle, term) {
                 let since = earlier.get(&(stop, cancel)).copied().unwrap_or_else(Instant::now);
                 ready_since.insert((stop, cancel), since);
 
                 if since.elapsed() >= delay {
                     // Without `lift_for`, the step places the stop again.
-                    let step = StopStep { stop, position, lift_for: None, wall_ms: None };
-                    self.0.replica.propose(vec![Action::Order(Box::new(OrderAction::StopStep(step)))]).await;
+                    ripe.push(StopStep { stop, position, lift_for: None, wall_ms: None });
                 }
+            }
+
+            if !ripe.is_empty() {
+                self.refresh_prices_for_stop(handle.exchange(), term).await;
+            }
+            for step in ripe {
+                self.0.replica.propose(vec![Action::Order(Box::new(OrderAction::StopStep(step)))]).await;
             }
         }
     }

@@ -208,6 +208,9 @@ pub const PRICE_INTERVAL: Duration = Duration::from_secs(5);
 /// Pause after a failed request for market prices. The second attempt ends before prices count as missing.
 pub const PRICE_RETRY_PAUSE: Duration = Duration::from_secs(2);
 
+/// Maximum time for which a stand-in or reinstated stop waits for a fresh market price.
+pub const STOP_PRICE_WAIT: Duration = Duration::from_millis(500);
+
 /// Time after which an overdue reading of prices is a problem. With the interval it is below 10 s.
 pub const PRICES_OVERDUE_MAX: Duration = Duration::from_millis(4_500);
 

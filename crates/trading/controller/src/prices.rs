@@ -13,12 +13,12 @@ use domain::limits::{NOTIONAL_TOLERANCE_BPS, POSITION_TOLERANCE_BPS};
 use domain::trading::MarketPrice;
 use domain::trading::command::TradingAction;
 use domain::{Action, Decimal, State, Symbol, VenueId, level};
-use tokio::time::sleep;
+use tokio::time::{sleep, timeout};
 use venue::{Prices, Purpose, ReadError, ReadKind};
 
 use crate::budget::Priority;
 use crate::controller::Controller;
-use crate::limits::{PRICE_INTERVAL, PRICE_RETRY_PAUSE, ROUND_PAUSE};
+use crate::limits::{PRICE_INTERVAL, PRICE_RETRY_PAUSE, ROUND_PAUSE, STOP_PRICE_WAIT};
 use crate::price_gap::PriceGap;
 use crate::shared_exchange::SharedExchange;
 
@@ -56,6 +56,13 @@ impl Controller {
             };
             sleep(pause).await;
         }
+    }
+
+    /// Reads the prices for a stop of the cluster's own, which must lie beyond the market. In a fall, one
+    /// from the logged price would trigger at once, and be rejected. The stop waits only briefly for the
+    /// answer.
+    pub(crate) async fn refresh_prices_for_stop(&self, exchange: &SharedExchange, term: u64) {
+        let _ = timeout(STOP_PRICE_WAIT, self.refresh_prices(exchange, term)).await;
     }
 
     /// Returns whether a limit needs a price that the log has never had, and this term has had no reading.

@@ -1,6 +1,6 @@
 //! Places the stand-in stops that the cluster owes, withdraws those that are surplus, and replaces stops
-//! that are too large. The state decides what is due, and this loop only decides when. It must never wait for
-//! a query.
+//! that are too large. The state decides what is due, and this loop only decides when. It waits for no query
+//! but, briefly, that of the prices.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -27,6 +27,7 @@ impl Controller {
             // A delay counts only while orders can be sent, so that after an outage the bot gets its turn
             // first.
             let earlier = std::mem::take(&mut due_since);
+            let mut ripe = Vec::new();
             for (position, step) in self.due_steps(handle, term) {
                 let same = earlier.get(&position).filter(|(earlier, _)| *earlier == step);
                 let since = same.map_or_else(Instant::now, |(_, since)| *since);
@@ -34,9 +35,16 @@ impl Controller {
 
                 let waits = matches!(step, StandInStep::Place { .. }) && self.pause_ends_before_proof(handle);
                 if since.elapsed() >= delay(step) && !waits {
-                    let action = OrderAction::StandIn(StandIn { position, wall_ms: None });
-                    self.0.replica.propose(vec![Action::Order(Box::new(action))]).await;
+                    ripe.push((position, step));
                 }
+            }
+
+            if ripe.iter().any(|(_, step)| matches!(step, StandInStep::Place { .. })) {
+                self.refresh_prices_for_stop(handle.exchange(), term).await;
+            }
+            for (position, _) in ripe {
+                let action = OrderAction::StandIn(StandIn { position, wall_ms: None });
+                self.0.replica.propose(vec![Action::Order(Box::new(action))]).await;
             }
         }
     }

@@ -271,6 +271,10 @@ impl Reconciler<'_> {
             timers.resting_stops.extend(steps.keys());
         }
 
+        if steps.values().any(|step| step.lift_for.is_none()) {
+            self.controller.refresh_prices_for_stop(self.handle.exchange(), self.term).await;
+        }
+
         let actions = steps.into_values().map(|step| Action::Order(Box::new(OrderAction::StopStep(step))));
         self.controller.0.replica.propose(actions.collect()).await;
     }

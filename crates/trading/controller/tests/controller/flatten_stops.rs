@@ -125,6 +125,24 @@ async fn stops_stay_while_breaker_is_open() {
     assert!(harness.leading().await.local().trading().switches.lifted_stops.is_empty());
 }
 
+/// The market falls below the stop while the flatten has lifted it, and the sale is refused.
+#[tokio::test(start_paused = true)]
+async fn stop_returns_below_a_fallen_market() {
+    let harness = protected(&[HELD]).await;
+    refuse(&harness, "POST", Some(1)).await;
+    harness.flatten(Subject::All).await;
+    while !stops(&harness).await.is_empty() {
+        sleep(Duration::from_millis(10)).await;
+    }
+    harness.call_simulator("POST", "/price", json!({"symbol": SYMBOL, "price": "80"})).await;
+
+    harness.until_flattened().await;
+    assert_eq!(stops(&harness).await, ["1.998 at 79.6"]);
+    let state = harness.leading().await.local();
+    let own_stops = state.orders().iter().filter(|order| order.is_closing && order.is_stop());
+    assert_eq!(own_stops.count(), 1, "the first attempt has a fresh price");
+}
+
 /// The kill switch is released between the cancel of the stop and the sale, and the leader dies. The stop
 /// must come back.
 #[tokio::test(start_paused = true)]
