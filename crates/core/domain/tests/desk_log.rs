@@ -94,6 +94,7 @@ scripts! { Script, "tests/desk_log",
     all_stops_takes_futures_stops
     archive
     assigned
+    assigned_sale_is_no_old_fee
     assigned_sale_keeps_its_proceeds
     assigned_sale_keeps_no_profit
     assignment_charges_todays_share
@@ -282,6 +283,7 @@ scripts! { Script, "tests/desk_log",
     rounded_amounts
     sale_by_hand
     sale_by_hand_casts_doubt
+    sale_by_hand_spares_order_in_flight
     sale_is_cut_by_fees
     spot_has_no_expiry
     stand_in_covers_added_coins

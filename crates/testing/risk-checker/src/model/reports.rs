@@ -90,7 +90,8 @@ impl Model {
         };
         let is_sale = order.side == Side::Sell && order.place.strategy.is_some();
         if is_sale && is_settled(&order) && !is_settled(&before) && self.is_under_protection(order.place) {
-            self.books.write_off_fees(order.place, order.booked);
+            let sold_with_allowance = if self.sells_only_own_coins(order.place) { 0 } else { order.booked };
+            self.books.write_off_fees(order.place, sold_with_allowance);
             self.end_incidents_if_closed(order.place);
         }
 
@@ -164,8 +165,10 @@ impl Model {
             self.end_incidents_if_closed(place);
         }
         let terms = |trade: &Trade| (trade.quantity, trade.price, trade.fee, trade.fee_asset);
+        let credible = Trade { price: refuting.unwrap_or(reported.price), ..reported };
+        let differs = |known: Entry| ![terms(&reported), terms(&credible)].contains(&terms(&known.trade));
         self.orders.change(label, |order| {
-            order.has_disputed_trade |= known.is_some_and(|known| terms(&known.trade) != terms(&reported));
+            order.has_disputed_trade |= known.is_some_and(differs);
             order.booked += if known.is_none() { trade.quantity } else { 0 };
             order.confirmed += if is_trusted && !was_confirmed { trade.quantity } else { 0 };
         });

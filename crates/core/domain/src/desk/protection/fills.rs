@@ -18,16 +18,18 @@ pub(super) fn follow_sale(desk: &mut DeskMut<'_>, before: &Order, order: &Order)
         return;
     }
 
-    // A deficit beyond `excess_max` is a short position, unless the strategy has sold exactly what it has
-    // bought.
+    // A deficit beyond the allowance is a short position, unless the strategy has sold exactly what it has
+    // bought. A sale of own coins has no allowance, so its deficit comes from an assigned sale by hand.
     let key = order.position_key();
-    desk.trading.write_off_fees(&key, excess_max(order.filled_quantity().into()));
+    let is_of_own_coins = desk.risk().sells_only_own_coins(&key);
+    let allowance = if is_of_own_coins { Total::ZERO } else { excess_max(order.filled_quantity().into()) };
+    desk.trading.write_off_fees(&key, allowance);
 
     let has_closed_trade =
         order.filled_quantity().is_positive() && desk.view().is_dust(&key, desk.trading.open_trade(&key));
     if has_closed_trade && desk.clock.level >= level::REMAINDERS {
         desk.trading.close_trade(&key);
-        if desk.risk().sells_only_own_coins(&key) {
+        if is_of_own_coins {
             desk.trading.close_fees(&key);
         }
     }
