@@ -309,6 +309,7 @@ scripts! { Script, "tests/desk_log",
     stand_in_is_adopted
     stand_in_is_adopted_before_position
     stand_in_is_adopted_on_futures
+    stand_in_is_no_successor
     stand_in_leaves_remainder
     stand_in_leaves_with_position
     stand_in_never_buys_on_spot

@@ -346,19 +346,24 @@ pub(crate) fn position_losing_stop(desk: DeskView<'_>, order: &Order) -> Option<
         && stop.market == Market::Linear
         && stop.is_reducing();
 
-    // A stand-in that fits the position together with the stop is for another part of it.
-    let is_for_other_part = |other: &Row| {
-        let together: Total = [stop, other].iter().filter_map(|it| it.open_quantity()).map(Total::from).sum();
-        desk.clock.level >= level::SAFE_DEFAULTS
-            && other.is_closing
-            && stop.quantity(&stop.venue).is_some()
-            && together <= desk.risk().position_to_cover(&key).absolute()
-    };
     let is_successor = |other: &Row| {
-        other.id > stop.id && !is_for_other_part(other) && (other.venue.is_alive() || !awaits_confirmation)
+        other.id > stop.id
+            && !stands_in_beside(desk, &key, other, stop)
+            && (other.venue.is_alive() || !awaits_confirmation)
     };
     let has_successor = PositionStops::of(desk, &key).of_kind(StopKind::StopLoss).any(is_successor);
     (!has_successor && !desk.is_in_mass_cancel(stop)).then_some((key, end))
+}
+
+/// Returns whether `other` is a later stand-in for another part of a position, and so no successor of an open
+/// `stop`: both fit the position together.
+pub(super) fn stands_in_beside(desk: DeskView<'_>, key: &PositionKey, other: &Order, stop: &Order) -> bool {
+    let together: Total = [stop, other].iter().filter_map(|it| it.open_quantity()).map(Total::from).sum();
+    desk.clock.level >= level::SAFE_DEFAULTS
+        && other.is_closing
+        && other.id > stop.id
+        && stop.quantity(&stop.venue).is_some()
+        && together <= desk.risk().position_to_cover(key).absolute()
 }
 
 // The price of a stop.

@@ -288,9 +288,11 @@ fn update_watch(desk: &mut DeskMut<'_>, key: &PositionKey) {
 
     // A stand-in for another part of the position can be as large as a stop whose cancel is deferred.
     let is_beside_stand_in = |stop: OrderId| {
-        desk.clock.level >= level::SAFE_DEFAULTS
-            && stops.of_kind(StopKind::StopLoss).any(|other| other.is_closing && other.id > stop)
-            && desk.orders.get(stop).is_some_and(|stop| position_stops::awaits_successor(desk.view(), stop))
+        let deferred = desk.orders.get(stop).filter(|it| position_stops::awaits_successor(desk.view(), it));
+        deferred.is_some_and(|stop| {
+            let mut others = stops.of_kind(StopKind::StopLoss);
+            others.any(|other| position_stops::stands_in_beside(desk.view(), key, other, stop))
+        })
     };
     let is_replaced = is_covered
         || ended.is_some_and(|stop| {
