@@ -139,7 +139,7 @@ impl Model {
             self.place(Request { reduce_only: false, origin: Origin::External, ..report.order });
         }
 
-        self.note_late_entry(label);
+        self.note_late_entry(report);
 
         // A report can arrive twice, so only a new trade is booked, and only a new liquidation or
         // auto-deleveraging opens a finding.

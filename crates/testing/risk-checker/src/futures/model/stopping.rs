@@ -12,8 +12,8 @@ use domain::limits::FLATTEN_ROUNDS_MAX;
 
 use super::Model;
 use super::orders::Order;
-use crate::futures::step::{Position, Request, owner_of};
-use crate::terms::{Label, Scope};
+use crate::futures::step::{Position, Report, Request, owner_of};
+use crate::terms::{Amount, Label, Scope};
 
 #[derive(Clone, Debug)]
 pub(in crate::futures) struct MassCancel {
@@ -26,8 +26,8 @@ pub(in crate::futures) struct MassCancel {
     pub(in crate::futures) rounds: BTreeMap<Position, u32>,
     /// Position that the last flatten has left.
     residual: Option<Position>,
-    /// Positions in which an order of the mass cancel may have traded while no flatten ran.
-    late_entries: BTreeSet<Position>,
+    /// Quantity that the entries of the mass cancel have filled in each position since its flatten has ended.
+    late_entries: BTreeMap<Position, Amount>,
     /// Reducing stops that the end of a flatten has given up.
     given_up: BTreeSet<Label>,
 }
@@ -43,7 +43,7 @@ impl Model {
             is_drained: false,
             rounds: BTreeMap::new(),
             residual: None,
-            late_entries: BTreeSet::new(),
+            late_entries: BTreeMap::new(),
             given_up: BTreeSet::new(),
         };
 
@@ -51,6 +51,7 @@ impl Model {
         if flatten {
             running.is_flattening = true;
             running.rounds.clear();
+            running.late_entries.clear();
         }
     }
 
@@ -78,19 +79,28 @@ impl Model {
     }
 
     /// Follows a report about an order, before the model has learned from it.
-    pub(super) fn note_late_entry(&mut self, label: Label) {
-        let order = &self.orders[&label];
+    pub(super) fn note_late_entry(&mut self, report: &Report) {
+        let order = &self.orders[&report.order.label];
         let is_entry = self.is_in_mass_cancel(order) && !order.request.is_reducing();
-        if let Some(running) = self.mass_cancel.as_mut().filter(|running| is_entry && !running.is_flattening)
-        {
-            running.late_entries.insert(order.request.position);
+
+        let mut after = order.clone();
+        after.learn(report);
+        let filled = after.filled() - order.filled();
+
+        let has_ended = |running: &&mut MassCancel| is_entry && filled > 0 && !running.is_flattening;
+        if let Some(running) = self.mass_cancel.as_mut().filter(has_ended) {
+            *running.late_entries.entry(order.request.position).or_default() += filled;
         }
     }
 
-    /// Returns whether a flatten that has ended may still close a position, because it has missed an entry.
-    pub(in crate::futures) fn may_retry(&self, scope: Scope, position: Position) -> bool {
-        self.mass_cancel.as_ref().is_some_and(|running| {
-            running.scope == scope && !running.is_flattening && running.late_entries.contains(&position)
+    /// Returns whether a flatten that has ended may still send an order, because it has missed entries for
+    /// that much. The position that it has reported as left counts in full.
+    pub(in crate::futures) fn may_retry(&self, scope: Scope, request: &Request) -> bool {
+        let running = self.mass_cancel.as_ref().filter(|running| running.scope == scope);
+        running.is_some_and(|running| {
+            let is_residual = running.residual == Some(request.position);
+            let missed = running.late_entries.get(&request.position);
+            missed.is_some_and(|missed| is_residual || request.quantity <= *missed)
         })
     }
 

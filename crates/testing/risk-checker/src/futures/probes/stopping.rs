@@ -56,7 +56,7 @@ impl Run {
     ) {
         let detail = || format!("order o{} of the flatten is answered with {reasons:?}", request.label);
         // The model allows a retry, and does not demand it.
-        let is_retry = reasons.is_empty() && self.model.may_retry(scope, request.position);
+        let is_retry = reasons.is_empty() && self.model.may_retry(scope, &request);
         let is_due =
             (is_retry || self.model.may_close(scope, request.position, round)) && self.model.is_reconciled;
         // The order must pass only if it is due and reducing. `kind` is the violation if the answer is
