@@ -82,6 +82,11 @@ impl History {
         self.grants.iter().filter(|grant| !grant.holder.starts_with(BY_HAND_HOLDER))
     }
 
+    /// Returns whether a bot has held the lease, as far as the history goes back.
+    pub fn has_had_bot(&self) -> bool {
+        self.of_bots().next().is_some()
+    }
+
     /// Returns the time since which the lease has no holder; `None` while it has one.
     pub fn free_since(&self) -> Option<LogTime> {
         self.grants.back().map_or(Some(self.since), |last| last.to).map(|moment| moment.at)

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use domain::elections::history::History;
 use domain::orders::OrderId;
 use domain::trading::journal::command::Assignment;
 use domain::trading::{Holder, Market, PositionKey, Total, Trading, Unassigned};
@@ -74,10 +75,10 @@ pub(super) fn preview(
     // Restored trades have no strategy, so the first assignment would take those of all bots.
     if source.holder == Holder::Restored
         && selection.is_none()
-        && let Some(other) = other_trader(trading, &source, to)
+        && let Some(other) = other_trader(state, &source, to)
     {
         return Err(Reason::Refused.status(format!(
-            "strategy {other} has traded {symbol} too, so name the orders of strategy {to} with --orders; \
+            "strategy {other} may have traded {symbol} too, so name the orders of strategy {to} with --orders; \
              its bot's log has their ids"
         )));
     }
@@ -109,12 +110,21 @@ pub(super) fn preview(
     })
 }
 
-/// Returns a strategy besides `to` that has ever had a position in the symbol of restored trades, and still
-/// may trade it.
-fn other_trader<'a>(trading: &'a Trading, source: &PositionKey, to: &StrategyId) -> Option<&'a StrategyId> {
-    let traded = BTreeSet::from_iter(trading.position_keys());
-    let mut candidates = trading.configuration.candidates(&source.account, &source.symbol);
-    candidates.find(|id| *id != to && traded.contains(&source.held_by(Holder::Strategy((*id).clone()))))
+/// Returns a strategy besides `to` that can have made restored trades: it may trade their symbol, and has had
+/// a position in it, or a bot of its own. That bot's first trade can be newer than the backup.
+fn other_trader<'a>(state: &'a State, source: &PositionKey, to: &StrategyId) -> Option<&'a StrategyId> {
+    let configuration = &state.trading().configuration;
+    let traded = BTreeSet::from_iter(state.trading().position_keys());
+    let has_traded = |id: &StrategyId| traded.contains(&source.held_by(Holder::Strategy(id.clone())));
+
+    let lease_of = |id: &StrategyId| configuration.strategy(id).map(|strategy| &strategy.lease);
+    let has_own_bot = |id: &StrategyId| {
+        let own_lease = lease_of(id).filter(|lease| Some(*lease) != lease_of(to));
+        own_lease.and_then(|lease| state.elections().histories.get(lease)).is_some_and(History::has_had_bot)
+    };
+
+    let mut candidates = configuration.candidates(&source.account, &source.symbol);
+    candidates.find(|id| *id != to && (has_traded(id) || has_own_bot(id)))
 }
 
 /// Returns whether a `quantity` of a position is a Spot sale by hand that none of these strategies has the

@@ -10,10 +10,10 @@ use domain::orders::{OrderId, OrderType, PositionSide, Report, Side};
 use domain::trading::balance::BalanceEntry;
 use domain::trading::command::TradingAction;
 use domain::trading::strategy::Strategy;
-use domain::{Action, Answer, Epoch, EpochShare, Serial};
+use domain::{Action, Answer, Epoch, EpochShare, Key, LeaseName, Serial};
 use testing::desk::{audit, draft, name};
 use testing::node::WALL_MS;
-use tonic::Request;
+use tonic::{Request, Status};
 use wire::v1;
 use wire::v1::account_service_server::AccountService;
 
@@ -46,36 +46,60 @@ fn restored_purchase() -> Action {
     })))
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn shared_symbol_needs_named_orders() {
+/// Restores a desk with a second strategy, and returns it with the id of a restored purchase.
+async fn restored(has_second_bot: bool) -> (Fixture, u64) {
     let fixture = Fixture::new().await;
     let mut desk = draft("desk");
-    desk.strategies.push(Strategy { id: name("other"), ..desk.strategies[0].clone() });
+    let lease = LeaseName::new("other").expect("a name");
+    desk.strategies.push(Strategy { id: name("other"), lease, ..desk.strategies[0].clone() });
     fixture.configure(desk).await;
     let entry = BalanceEntry::Opening { opened_ms: 1_000, assets: Default::default(), is_provisional: false };
     fixture.trading(TradingAction::RecordBalance { account: name("desk"), entry }).await;
 
+    if has_second_bot {
+        let (key, holder) = (Key::new(0, *b"other"), (*b"bot").into());
+        fixture.run(Action::Acquire { key, holder, ttl_ms: 10_000, take_over: false }).await;
+    }
     fixture.run(Action::BeginEpoch { after: Epoch::default(), share: EpochShare::ALL, audit: audit() }).await;
 
     let Answer::Order(answer) = fixture.run(restored_purchase()).await else { panic!("no order") };
     let OrderAnswer::Reported { order } = *answer else { panic!("{answer:?}") };
+    (fixture, order.0.0)
+}
+
+/// Returns the quantity that the first strategy would get.
+async fn preview(fixture: &Fixture, order_ids: Vec<u64>) -> Result<String, Status> {
     let accounts = Accounts::new(fixture.replica.clone(), Arc::new(|| WALL_MS));
-    let preview = async |order_ids| {
-        let request = v1::AssignRequest {
-            account: "desk".into(),
-            strategy: "mm".into(),
-            symbol: "BTCUSDT".into(),
-            from: v1::PositionSource::Restored.into(),
-            order_ids,
-            dry_run: true,
-            ..Default::default()
-        };
-        accounts.assign(Request::new(request)).await.map(|reply| reply.into_inner().quantity)
+    let request = v1::AssignRequest {
+        account: "desk".into(),
+        strategy: "mm".into(),
+        symbol: "BTCUSDT".into(),
+        from: v1::PositionSource::Restored.into(),
+        order_ids,
+        dry_run: true,
+        ..Default::default()
     };
-    assert_eq!(preview(Vec::new()).await.unwrap(), "1", "no other strategy has ever traded the symbol");
+    accounts.assign(Request::new(request)).await.map(|reply| reply.into_inner().quantity)
+}
+
+async fn assert_needs_orders(fixture: &Fixture, order: u64) {
+    let refused = preview(fixture, Vec::new()).await.unwrap_err();
+    assert!(refused.message().starts_with("strategy other may have traded BTCUSDT too"), "{refused:?}");
+    assert_eq!(preview(fixture, vec![order]).await.unwrap(), "1");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn shared_symbol_needs_named_orders() {
+    let (fixture, order) = restored(false).await;
+    assert_eq!(preview(&fixture, Vec::new()).await.unwrap(), "1", "the other strategy has never run");
 
     fixture.give_coins("other", "2").await;
-    let refused = preview(Vec::new()).await.unwrap_err();
-    assert!(refused.message().starts_with("strategy other has traded BTCUSDT too"), "{refused:?}");
-    assert_eq!(preview(vec![order.0.0]).await.unwrap(), "1");
+    assert_needs_orders(&fixture, order).await;
+}
+
+/// The first trade of that bot can be newer than the backup.
+#[tokio::test(flavor = "multi_thread")]
+async fn second_bot_needs_named_orders() {
+    let (fixture, order) = restored(true).await;
+    assert_needs_orders(&fixture, order).await;
 }
