@@ -4,13 +4,14 @@ use std::collections::{BTreeMap, HashMap};
 
 use domain::desk::{books, protection};
 use domain::limits::FILLS_PER_ORDER_MAX;
+use domain::orders::amendment::Size;
 use domain::orders::command::Signing;
 use domain::orders::evidence::Evidence;
 use domain::orders::explanation;
 use domain::orders::fill::{Commission, Fill, FillKey};
 use domain::orders::fills::Fills;
 use domain::orders::id::OrderId;
-use domain::orders::intent::Intent;
+use domain::orders::intent::{Intent, OrderType};
 use domain::orders::options::Options;
 use domain::orders::order::{Authorization, Denial, Order, Sender, TermAndTime};
 use domain::orders::reason::Reason;
@@ -90,6 +91,21 @@ impl View<'_> {
         self.with_fills(order, if fills <= REPLY_FILLS_MAX { fills } else { 0 })
     }
 
+    /// Returns whether an amendment has given an order its size. A restore can have lost that amendment, and
+    /// then only the venue's terms show it.
+    fn is_amended_to(self, order: &Order, size: &Size) -> bool {
+        let is_amendable =
+            |intent: &&Intent| order.market == Market::Linear && intent.order_type == OrderType::Limit;
+        let differs = |intent: &Intent| (intent.quantity, intent.price) != (size.quantity, Some(size.price));
+        let precedes_restore = || {
+            let books = self.state.trading().journal.books.get(order.account());
+            let last = books.and_then(|books| books.restores.values().next_back());
+            last.is_some_and(|restore| order.submitted_ms() <= Some(restore.wall_ms))
+        };
+        order.amendment.is_some()
+            || (order.intent().filter(is_amendable).is_some_and(differs) && precedes_restore())
+    }
+
     /// Converts an order with at most `fills_max` of its fills.
     ///
     /// Every field is named, so that a new one does not compile until clients can see it.
@@ -138,7 +154,7 @@ impl View<'_> {
         let quantity = if is_quantity_known { evidence.filled().to_string() } else { quantity };
 
         // After an amendment the request no longer has the order's quantity and price.
-        let (quantity, price) = match order.size().filter(|_| order.amendment.is_some()) {
+        let (quantity, price) = match order.size().filter(|size| self.is_amended_to(order, size)) {
             Some(size) => (size.quantity.to_string(), Some(size.price.to_string())),
             None => (quantity, price),
         };

@@ -1,12 +1,14 @@
 //! Tests of amendments, and of the wait for their outcome.
 
 use api::limits::AMEND_WAIT_MAX;
-use domain::Action;
 use domain::orders::amendment::AmendOutcome;
 use domain::orders::command::OrderAction;
 use domain::orders::report::{ReportSource, Terms, Text};
 use domain::orders::{Fact, OrderId, OrderType, PositionSide, Report, Side, TimeInForce};
-use testing::desk::name;
+use domain::trading::balance::BalanceEntry;
+use domain::trading::command::TradingAction;
+use domain::{Action, Audit, Epoch, EpochShare, Serial};
+use testing::desk::{audit, name};
 use testing::node::WALL_MS;
 use tonic::{Request, Response, Status};
 use wire::v1::{self, AmendmentState, order_service_server::OrderService};
@@ -51,15 +53,7 @@ impl Fixture {
             }
         };
 
-        let terms = (outcome == AmendOutcome::Applied).then(|| Terms {
-            side: Side::Buy,
-            order_type: Some(OrderType::Limit),
-            time_in_force: Some(TimeInForce::Gtc),
-            quantity: Some(name("1")),
-            price: Some(name("101")),
-            position_side: PositionSide::Long,
-            conditions: Default::default(),
-        });
+        let terms = (outcome == AmendOutcome::Applied).then(moved_terms);
         let report = Report {
             terms,
             venue_ms: Some(WALL_MS),
@@ -70,6 +64,19 @@ impl Fixture {
 
     fn row(&self, id: OrderId) -> domain::orders::table::Row {
         self.replica.local().orders().get(id).cloned().unwrap()
+    }
+}
+
+/// Returns the terms of the order after its amendment.
+fn moved_terms() -> Terms {
+    Terms {
+        side: Side::Buy,
+        order_type: Some(OrderType::Limit),
+        time_in_force: Some(TimeInForce::Gtc),
+        quantity: Some(name("1")),
+        price: Some(name("101")),
+        position_side: PositionSide::Long,
+        conditions: Default::default(),
     }
 }
 
@@ -93,6 +100,28 @@ async fn amendment_waits_for_the_exchange() {
         assert_eq!((amendment.state(), order.price(), &*order.quantity), (state, price, "1"));
         assert_eq!(amendment.reason().starts_with("-2019"), state == AmendmentState::NotApplied);
     }
+}
+
+#[tokio::test]
+async fn lost_amendment_shows_after_restore() {
+    let fixture = Fixture::hedged().await;
+    let entry = BalanceEntry::Opening { opened_ms: 1_000, assets: Default::default(), is_provisional: false };
+    fixture.trading(TradingAction::RecordBalance { account: name("desk"), entry }).await;
+    let order = fixture.submit(fixture.entry("bid", v1::PositionSide::Long)).await.unwrap().order.unwrap();
+
+    let row = fixture.row(OrderId(Serial(order.order_id)));
+    let shown = Report::of(&row, ReportSource::Venue, Fact::Acknowledged);
+    let report = Report { terms: Some(moved_terms()), venue_ms: Some(WALL_MS), ..shown };
+    fixture.run(Action::Order(Box::new(OrderAction::Report(report)))).await;
+    assert_eq!(
+        fixture.get(order.order_id).await.unwrap().price(),
+        "100",
+        "the log has allowed no other price"
+    );
+
+    let audit = Box::new(Audit { wall_ms: WALL_MS + 60_000, ..*audit() });
+    fixture.run(Action::BeginEpoch { after: Epoch::default(), share: EpochShare::ALL, audit }).await;
+    assert_eq!(fixture.get(order.order_id).await.unwrap().price(), "101");
 }
 
 #[tokio::test]
