@@ -4,7 +4,9 @@
 //! A position is *bare* while its stops leave more than dust uncovered. *Dust* is a quantity too small for an
 //! order.
 
-use super::record::{Act, Answer, Order, Record, Request};
+use rust_decimal::Decimal;
+
+use super::record::{Act, Answer, Order, Record, Request, SaleByHand};
 use super::{Finding, Harm, Obstacle};
 
 /// Number of refusals in a row from which a limit traps a position.
@@ -30,8 +32,9 @@ fn enlarged_positions(record: &Record) -> Vec<Finding<'_>> {
 
         // A stop that the cluster has put back acts for its strategy, as the original would have.
         let position_at = if order.is_stop { Record::position } else { Record::account_position };
-        let before = position_at(record, &trade.strategy, trade.at_ms - 1);
-        let after = position_at(record, &trade.strategy, trade.at_ms);
+        let assigned = assigned_under(record, order, trade.at_ms);
+        let before = position_at(record, &trade.strategy, trade.at_ms - 1) + assigned;
+        let after = position_at(record, &trade.strategy, trade.at_ms) + assigned;
 
         // A reducing purchase leaves the position short or flat, and a reducing sale long or flat.
         let is_beyond_zero = after.is_sign_positive() == trade.quantity.is_sign_positive();
@@ -41,6 +44,14 @@ fn enlarged_positions(record: &Record) -> Vec<Finding<'_>> {
         }
     }
     findings
+}
+
+/// Returns the quantity that an assignment has taken from the position of a resting stop. The stop fitted
+/// when it was placed, and `own_coins` judges how soon a smaller one follows.
+fn assigned_under(record: &Record, order: &Order, at_ms: u64) -> Decimal {
+    let is_meanwhile = |sale: &&SaleByHand| (record.asked_ms(order)..at_ms).contains(&sale.assigned_ms());
+    let sale = record.sale_by_hand_of(&order.strategy).filter(|_| order.is_stop).filter(is_meanwhile);
+    sale.map_or(Decimal::ZERO, |sale| sale.assigned_to(&order.strategy))
 }
 
 /// Returns a finding if the cancel of a stop left its position unprotected, and the cluster is to blame.

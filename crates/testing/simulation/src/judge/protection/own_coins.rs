@@ -45,11 +45,9 @@ fn taken_by_hand(record: &Record, sale: &Order, held: impl Fn(u64) -> Decimal) -
     let earlier = sales_of(record, &sale.strategy).filter(|other| record.is_earlier_sale(other));
     let offered: Decimal = earlier.map(|other| open_quantity(record, other, time.end)).sum();
     let unoffered = record.exposed(&sale.strategy, time.clone(), held(time.start)) - offered;
-    let doubt = record.doubt(&sale.strategy, time, &held).min(unoffered).max(Decimal::ZERO);
+    let doubt = record.doubt(&sale.strategy, time, held).min(unoffered).max(Decimal::ZERO);
 
-    // An assignment takes nothing from a later purchase.
-    let left = held(by_hand.assigned_ms().min(sale.placed_ms)).max(Decimal::ZERO);
-    let assigned = by_hand.assigned_to(&sale.strategy).min(left);
+    let assigned = by_hand.assigned_to(&sale.strategy);
     match &by_hand.assignment {
         Some(assignment) if assignment.confirmed_ms <= asked_ms => assigned,
         Some(assignment) if assignment.sent_ms <= sale.placed_ms => assigned.min(doubt),

@@ -139,7 +139,10 @@ fn residual_positions<'a>(record: &'a Record, flatten: &'a Command) -> Vec<Findi
             continue;
         }
         for status in record.statuses_in(completion.at_ms + NOTICE_MS..end_ms) {
-            let is_open = record.position(strategy, status.answered_ms).abs() > record.dust;
+            // A position on the other side is not the one that was left.
+            let position = record.position(strategy, status.answered_ms);
+            let is_reversed = position * record.position(strategy, completion.at_ms) < Decimal::ZERO;
+            let is_open = position.abs() > record.dust && !is_reversed;
             let is_named = status
                 .problems
                 .iter()

@@ -51,7 +51,12 @@ pub(super) fn oversized_stop(record: &Record, finding: &Finding<'_>) -> Option<b
     let is_resized = |old: &Order| {
         let is_assigned = assignment
             .is_some_and(|it| it.sent_ms <= old.closed_ms && old.placed_ms < it.confirmed_ms + IN_FLIGHT_MS);
-        old.strategy == stop.strategy && old.is_canceled && is_assigned && old.quantity.abs() > position
+        let is_beside = |other: &&Order| {
+            other.strategy == old.strategy && (other.placed_ms..=other.closed_ms).contains(&old.closed_ms)
+        };
+        let earlier = record.stops().filter(is_beside).filter(|other| other.placed_ms < old.closed_ms);
+        let offered: Decimal = earlier.map(|other| other.quantity.abs()).sum();
+        old.strategy == stop.strategy && old.is_canceled && is_assigned && offered > position
     };
     let follows = |old: &Order| (old.closed_ms..=old.closed_ms + IN_FLIGHT_MS).contains(&stop.placed_ms);
 
@@ -66,17 +71,17 @@ pub(super) fn oversized_stop(record: &Record, finding: &Finding<'_>) -> Option<b
 }
 
 /// Excuses a larger position of the account if a flatten has closed that of one strategy, as it was asked to.
-/// Only a strategy with `long_only = false` can be short beside another.
+/// Another strategy must have the opposite position, which that one has offset.
 pub(super) fn narrow_flatten(record: &Record, finding: &Finding<'_>) -> Option<bool> {
+    record.symbols.get(&finding.subject).filter(|_| finding.harm == Harm::PositionEnlarged)?;
     let mut commands = record.in_force(&finding.subject, finding.at_ms);
     let is_asked = commands.any(|command| command.act == Act::Flatten && is_narrow(command));
     let is_closed = record.position(&finding.subject, finding.at_ms).abs() <= record.dust;
-    let symbol = record.symbols.get(&finding.subject)?;
-    let has_short = record
-        .symbols
-        .iter()
-        .any(|(other, its_symbol)| its_symbol == symbol && !record.long_only.contains(other));
-    Some(finding.harm == Harm::PositionEnlarged && is_asked && is_closed && has_short)
+
+    let before_ms = finding.at_ms.checked_sub(1)?;
+    let own = record.position(&finding.subject, before_ms);
+    let was_hedge = own * (record.account_position(&finding.subject, before_ms) - own) < Decimal::ZERO;
+    Some(is_asked && is_closed && was_hedge)
 }
 
 /// Excuses a flatten on Spot that left a position unprotected for at most [`NOTICE_MS`]. A stop locks the
