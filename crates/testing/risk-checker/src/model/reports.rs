@@ -91,7 +91,9 @@ impl Model {
         let is_sale = order.side == Side::Sell && order.place.strategy.is_some();
         if is_sale && is_settled(&order) && !is_settled(&before) && self.is_under_protection(order.place) {
             let sold_with_allowance = if self.sells_only_own_coins(order.place) { 0 } else { order.booked };
-            self.books.write_off_fees(order.place, sold_with_allowance);
+            if order.booked > 0 || !self.has_safe_defaults {
+                self.books.write_off_fees(order.place, sold_with_allowance);
+            }
             self.end_incidents_if_closed(order.place);
         }
 

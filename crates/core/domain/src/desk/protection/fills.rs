@@ -14,7 +14,10 @@ pub(super) fn follow_sale(desk: &mut DeskMut<'_>, before: &Order, order: &Order)
     let has_settled = before.settled_at.is_none() && order.settled_at.is_some();
     let is_sale =
         order.market == Market::Spot && order.acting_strategy().is_some() && order.side() == Some(Side::Sell);
-    if !has_settled || !is_sale || !desk.view().is_under_protection(order.account()) {
+
+    // A sale without fills explains no deficit. That of a short seller is part of what it buys back.
+    let is_void = order.filled_quantity().is_zero() && desk.clock.level >= level::OWN_COINS;
+    if !has_settled || !is_sale || is_void || !desk.view().is_under_protection(order.account()) {
         return;
     }
 
