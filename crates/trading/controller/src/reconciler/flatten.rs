@@ -233,8 +233,8 @@ impl Reconciler<'_> {
             // The lag has passed. A read of the symbol's trades since then has brought every fill that the
             // log lacked.
             let is_read = self.symbols_not_read_since([&key.symbol].into_iter(), doubt.visible_at).is_empty();
-            if !is_read && let Some(symbol) = self.progress.lock().symbols.get_mut(&key.symbol) {
-                symbol.request_read(Priority::Urgent);
+            if !is_read {
+                self.request_trades(&key.symbol);
             }
 
             // A futures exchange lets a closing order only reduce. On Spot an unseen sale would make it sell
@@ -246,13 +246,23 @@ impl Reconciler<'_> {
         settled
     }
 
-    /// Keeps the doubts about these positions, and begins those that are new.
+    /// Keeps the doubts about these positions, and begins those that are new. A trade that the log lacks is
+    /// usually listed at once, and the position may have no stop while it waits.
     fn note_doubts(&self, timers: &mut Timers, doubted: BTreeMap<PositionKey, Total>) {
         timers.doubts.retain(|key, doubt| doubted.get(key) == Some(&doubt.logged));
 
         let visible_at = Instant::now() + self.handle.adapter.read_lag();
         for (key, logged) in doubted {
-            timers.doubts.entry(key).or_insert(Doubt { logged, visible_at });
+            if !timers.doubts.contains_key(&key) {
+                self.request_trades(&key.symbol);
+                timers.doubts.insert(key, Doubt { logged, visible_at });
+            }
+        }
+    }
+
+    fn request_trades(&self, symbol: &Symbol) {
+        if let Some(symbol) = self.progress.lock().symbols.get_mut(symbol) {
+            symbol.request_read(Priority::Urgent);
         }
     }
 

@@ -16,6 +16,7 @@ use tokio::time::sleep;
 
 use crate::futures::harness::{SYMBOL, exit, own_rows, stop_loss, total};
 use crate::harness::{Harness, authorized_order, parse};
+use crate::silent_stream::set_silent;
 use crate::symbols::within;
 
 const ORDER: &str = "/api/v3/order";
@@ -141,6 +142,21 @@ async fn stop_returns_below_a_fallen_market() {
     let state = harness.leading().await.local();
     let own_stops = state.orders().iter().filter(|order| order.is_closing && order.is_stop());
     assert_eq!(own_stops.count(), 1, "the first attempt has a fresh price");
+}
+
+/// The owner sells coins while the stop is lifted, and no event shows that.
+#[tokio::test(start_paused = true)]
+async fn unseen_sale_delays_flatten_only_briefly() {
+    let harness = protected(&[HELD]).await;
+    set_silent(&harness, true).await;
+    harness.flatten(Subject::All).await;
+    while !stops(&harness).await.is_empty() {
+        sleep(Duration::from_millis(10)).await;
+    }
+
+    let sale = json!({"symbol": SYMBOL, "side": "SELL", "type": "MARKET", "quantity": "0.5"});
+    harness.call_simulator("POST", "/orders", sale).await;
+    within(5, "the sale of the rest", async || harness.spot_balance(SYMBOL, "0").await.is_zero()).await;
 }
 
 /// The kill switch is released between the cancel of the stop and the sale, and the leader dies. The stop
