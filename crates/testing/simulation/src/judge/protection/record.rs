@@ -253,15 +253,19 @@ impl Record {
         self.uncovered(strategy, at_ms) > self.dust
     }
 
-    /// Returns whether a position is bare if the unassigned sale by hand was one of the holdings.
-    pub(super) fn may_be_bare(&self, strategy: &str, at_ms: u64) -> bool {
+    /// Returns whether the position of a new stop is bare if the unassigned sale by hand was one of the
+    /// holdings. The exchange has taken that stop, so its quantity is no dust.
+    pub(super) fn may_need(&self, new: &Order, at_ms: u64) -> bool {
+        let strategy = new.strategy.as_str();
+        let is_enough = |uncovered| uncovered > self.dust || uncovered >= new.quantity.abs();
+
         let doubt = self.doubt_at(strategy, at_ms);
         let sales = self.stops().filter(|stop| {
             stop.strategy == strategy && (stop.placed_ms..stop.cover_end_ms()).contains(&at_ms)
         });
         let uncovered =
             self.position(strategy, at_ms) + doubt + sales.map(|stop| stop.quantity).sum::<Decimal>();
-        self.is_bare(strategy, at_ms) || doubt > Decimal::ZERO && uncovered > self.dust
+        is_enough(self.uncovered(strategy, at_ms)) || doubt > Decimal::ZERO && is_enough(uncovered)
     }
 
     fn uncovered(&self, strategy: &str, at_ms: u64) -> Decimal {

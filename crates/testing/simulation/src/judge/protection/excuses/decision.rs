@@ -28,8 +28,7 @@ pub(super) fn stand_in(record: &Record, finding: &Finding<'_>) -> Option<bool> {
         let is_canceled = record.cancel_by_bot(other).is_some_and(|cancel| cancel.sent_ms < stop.placed_ms);
         other.strategy == stop.strategy && is_open && is_canceled
     });
-    let lacks_stop =
-        record.may_be_bare(&stop.strategy, needed_ms - 1) || (record.is_futures && has_doubtful_stop);
+    let lacks_stop = record.may_need(stop, needed_ms - 1) || (record.is_futures && has_doubtful_stop);
 
     Some(finding.harm == Harm::LateOrder && has_cause && lacks_stop)
 }
