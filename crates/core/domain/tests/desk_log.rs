@@ -286,6 +286,7 @@ scripts! { Script, "tests/desk_log",
     sale_by_hand_spares_order_in_flight
     sale_is_cut_by_fees
     short_seller_buys_back_its_fees
+    short_seller_buys_back_old_fees
     spot_has_no_expiry
     stand_in_covers_added_coins
     stand_in_covers_own_coins

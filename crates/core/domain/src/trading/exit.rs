@@ -255,8 +255,11 @@ impl RiskView<'_> {
             return Total::ZERO;
         }
 
-        // Fees have made only a long position smaller, so a buy gets no allowance for them.
-        let fees = closed_by(side, self.fees_in_coin(key)).max(Total::ZERO);
+        let fees = match side {
+            // Old fees are a part of the short position that the books show, and a bot buys that back.
+            Side::Buy if self.level >= level::OWN_COINS => self.trading.old_fees(key),
+            Side::Buy | Side::Sell => closed_by(side, self.fees_in_coin(key)).max(Total::ZERO),
+        };
         let allowance = fees.min(excess_max(position));
         position.plus(allowance)
     }

@@ -146,12 +146,16 @@ impl Model {
     }
 
     /// Adds the fees in the base asset to a long position, at most a tenth of it: a bot that bought 1 and got
-    /// 0.999 may sell 1. The result is never below zero.
+    /// 0.999 may sell 1. A short position gets its old fees instead. The result is never below zero.
     fn with_fees(&self, place: Place, side: Side, position: Amount) -> Amount {
-        let fees =
-            self.books.positions.get(&place).map_or(0, |position| position.base_fees - position.old_fees);
+        let (fees, old_fees) = self
+            .books
+            .positions
+            .get(&place)
+            .map_or((0, 0), |position| (position.base_fees, position.old_fees));
         match side {
-            Side::Sell if position > 0 => position + fees.min(position / 10),
+            Side::Sell if position > 0 => position + (fees - old_fees).min(position / 10),
+            Side::Buy if position > 0 && self.has_safe_defaults => position + old_fees.min(position / 10),
             Side::Sell | Side::Buy => position.max(0),
         }
     }
