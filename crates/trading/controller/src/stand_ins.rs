@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use domain::Action;
 use domain::desk::requests::{self, StandInStep};
+use domain::orders::Side;
 use domain::orders::command::{OrderAction, StandIn};
 use domain::trading::{Market, Phase, PositionKey};
 use tokio::time::Instant;
@@ -36,6 +37,8 @@ impl Controller {
                 let waits = matches!(step, StandInStep::Place { .. }) && self.pause_ends_before_proof(handle);
                 if since.elapsed() >= delay(step) && !waits {
                     ripe.push((position, step));
+                } else if let StandInStep::Resize(_) = step {
+                    self.query_entries(handle, &position);
                 }
             }
 
@@ -45,6 +48,17 @@ impl Controller {
             for (position, _) in ripe {
                 let action = OrderAction::StandIn(StandIn { position, wall_ms: None });
                 self.0.replica.propose(vec![Action::Order(Box::new(action))]).await;
+            }
+        }
+    }
+
+    /// Asks for the fills of a position's open purchases, which a silent event stream can withhold. Without
+    /// them a stop would be replaced by one that is too small, or by none.
+    fn query_entries(&self, handle: &AccountHandle, position: &PositionKey) {
+        let state = self.0.replica.local();
+        for order in state.orders().open_in(&position.account, &position.symbol) {
+            if order.side() == Some(Side::Buy) && order.position_key() == *position {
+                handle.request_query(order.id);
             }
         }
     }

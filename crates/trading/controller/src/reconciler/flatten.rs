@@ -253,10 +253,10 @@ impl Reconciler<'_> {
 
         let visible_at = Instant::now() + self.handle.adapter.read_lag();
         for (key, logged) in doubted {
-            if !timers.doubts.contains_key(&key) {
+            timers.doubts.entry(key).or_insert_with_key(|key| {
                 self.request_trades(&key.symbol);
-                timers.doubts.insert(key, Doubt { logged, visible_at });
-            }
+                Doubt { logged, visible_at }
+            });
         }
     }
 
