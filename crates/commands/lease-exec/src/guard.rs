@@ -16,12 +16,13 @@ use anyhow::{Context, Result};
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::Format;
 use node::host;
-use rustix::process::{Pid, Signal};
+use rustix::process::{Pid, Signal, kill_process};
 use tenure_client::BootTime;
 use tokio::signal::unix::{SignalKind, signal};
 
 use crate::boot_clock::BootTimer;
 use crate::guard_link::{ExitReport, GuardCommand, GuardLink, receive_file, send_file};
+use crate::service_signals::ServiceSignals;
 use crate::stop_signals::StopSignals;
 use crate::supervision::{Supervision, Termination};
 use crate::{Guard, process_tree};
@@ -99,7 +100,7 @@ fn become_program(command: &[OsString]) -> Failure {
 async fn watch(command: &[OsString], format: Format) -> Result<()> {
     // A service manager signals every process of a service, but the keeper decides which signals reach the
     // program. Catch them instead of ignoring them, because a program inherits ignored signals.
-    let _caught_signals = StopSignals::listen()?;
+    let _caught_signals = (StopSignals::listen()?, ServiceSignals::listen()?);
     let mut child_exits = signal(SignalKind::child())?;
     process_tree::adopt_orphans()?;
     let alarm = BootTimer::new()?;
@@ -150,8 +151,11 @@ async fn watch(command: &[OsString], format: Format) -> Result<()> {
                     None
                 }
                 Some(GuardCommand::Signal(number)) => {
-                    if let Some(signal) = Signal::from_named_raw(number) {
-                        process_tree::signal_group(program, signal)?;
+                    match Signal::from_named_raw(number) {
+                        // It would kill each worker of the program that has no handler for it.
+                        Some(signal) if ServiceSignals::ALL.contains(&signal) => kill_process(program, signal)?,
+                        Some(signal) => process_tree::signal_group(program, signal)?,
+                        None => {}
                     }
                     None
                 }

@@ -25,6 +25,7 @@ use crate::limits::{
     HAND_OVER_STOP_MAX, KILLS_WITHIN, LAST_REPORT_WITHIN, LAST_WORD_WITHIN, LOOK_INTERVAL, QUIET_WAIT_MAX,
 };
 use crate::progress::Progress;
+use crate::service_signals::ServiceSignals;
 use crate::stop_signals::StopSignals;
 use crate::terms::{Deadlines, Terms};
 
@@ -99,8 +100,14 @@ impl<'a> Holder<'a> {
     }
 
     /// Starts the program, and returns when it has ended or must be ended.
-    pub(crate) async fn run(mut self, client: &Client, stops: &mut StopSignals) -> Result<End> {
-        let report = self.watch(client, stops).await?;
+    pub(crate) async fn run(
+        mut self,
+        client: &Client,
+        stops: &mut StopSignals,
+        others: &mut ServiceSignals,
+    ) -> Result<End> {
+        others.discard();
+        let report = self.watch(client, stops, others).await?;
 
         // A program can end before the report of the cause has arrived. The release alone would count as a
         // crash, or as planned.
@@ -113,7 +120,12 @@ impl<'a> Holder<'a> {
 
     /// The event loop: handles renewals, signals and the periodic check, and keeps one report on the bot
     /// pending at the cluster. Returns the guard's report on the end of the program, if it makes one.
-    async fn watch(&mut self, client: &Client, stops: &mut StopSignals) -> Result<Option<ExitReport>> {
+    async fn watch(
+        &mut self,
+        client: &Client,
+        stops: &mut StopSignals,
+        others: &mut ServiceSignals,
+    ) -> Result<Option<ExitReport>> {
         let alarm = BootTimer::new()?;
         let mut checks = interval(LOOK_INTERVAL);
         checks.set_missed_tick_behavior(MissedTickBehavior::Delay);
@@ -154,6 +166,7 @@ impl<'a> Holder<'a> {
                     Ok(valid_until) => self.on_renewal(valid_until),
                     Err(loss) => self.lose(BootTime::now(), loss.to_string()),
                 },
+                signal = others.next() => self.guard.tell(&GuardCommand::Signal(signal.as_raw())),
                 // The alarm only wakes the loop, whose start checks the deadlines.
                 expiry = alarm.expired() => Ok(expiry?),
                 answer = &mut report => {

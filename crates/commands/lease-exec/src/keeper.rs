@@ -28,6 +28,7 @@ use crate::holding::{Cause, End, Holder, KILLED};
 use crate::limits::{GIVE_WAY_COOLDOWN, LAST_SAVE_WITHIN};
 use crate::port::BoundPort;
 use crate::progress::Progress;
+use crate::service_signals::ServiceSignals;
 use crate::signs::{Check, NotifySocket, Signs};
 use crate::stop_signals::StopSignals;
 use crate::terms::Terms;
@@ -45,6 +46,7 @@ struct Keeper<'a> {
     format: Format,
     client: Client,
     stops: StopSignals,
+    other_signals: ServiceSignals,
     files: Option<StateFiles>,
     /// Set once the files are in place.
     saver: Option<Saver>,
@@ -58,12 +60,13 @@ pub fn run(exec: &Exec, target: &Target, format: Format) -> Result<ExitCode> {
 async fn keep(exec: &Exec, target: &Target, format: Format) -> Result<ExitCode> {
     let options = target.options()?;
     let stops = StopSignals::listen()?;
+    let other_signals = ServiceSignals::listen()?;
     let files = exec.state_files()?;
     let port = exec.port.bind(&exec.name, &target.endpoints, &options)?;
     let client = Client::new(&target.endpoints, options)?;
     exec.warn_of_unshared_database();
 
-    let mut keeper = Keeper { exec, target, format, client, stops, files, saver: None };
+    let mut keeper = Keeper { exec, target, format, client, stops, other_signals, files, saver: None };
     let grant = keeper.wait_for_lease(port.as_ref()).await?;
     let end = keeper.hold(&grant, port).await;
 
@@ -124,7 +127,7 @@ impl Keeper<'_> {
             never = report_start => never,
         };
         Holder::new(&grant.lease, Terms::of(self.exec.ttl), guard, progress)
-            .run(&self.client, &mut self.stops)
+            .run(&self.client, &mut self.stops, &mut self.other_signals)
             .await
     }
 

@@ -43,6 +43,7 @@ mod port;
 pub mod process_tree;
 mod progress;
 pub mod run;
+mod service_signals;
 mod signs;
 pub mod stop_signals;
 mod supervision;

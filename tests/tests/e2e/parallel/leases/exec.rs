@@ -142,6 +142,34 @@ fn exec_starts_after_lease_release() {
 }
 
 #[test]
+fn signals_of_services_reach_only_the_program() {
+    suite::parallel(async {
+        let cluster = Cluster::start().await?;
+        let (bots, place) = (BotDirectory::open()?, tempfile::tempdir()?);
+        let log = place.path().join("signals");
+
+        // A signal that reached `sleep` too would end the loop.
+        let script = r#"for name in USR1 USR2 QUIT; do trap "echo $name >>$0" $name; done
+            echo ready >>$0; while sleep 0.05; do :; done"#;
+        let command = ["sh", "-c", script, &log.display().to_string()].map(String::from);
+        let mut wrapper = bots.wrap(&cluster.endpoints(), &[], &command)?;
+
+        let has_logged = async |word: &str| {
+            let read = || std::fs::read_to_string(&log).unwrap_or_default();
+            wait::until(SOON, word, async || Ok(read().contains(word).then_some(()))).await
+        };
+        has_logged("ready").await?;
+        for (signal, name) in [(Signal::USR1, "USR1"), (Signal::USR2, "USR2"), (Signal::QUIT, "QUIT")] {
+            wrapper.signal(signal)?;
+            has_logged(name).await?;
+        }
+
+        wrapper.signal(Signal::TERM)?;
+        wrapper.ends_with(143, SOON).await.map(drop)
+    });
+}
+
+#[test]
 fn signal_ends_wait_for_lease() {
     suite::parallel(async {
         let cluster = Cluster::start().await?;
