@@ -2,14 +2,14 @@
 //!
 //! Certificates and tokens are checked when they are set. A channel connects at its first use, and again
 //! after a failure, so a connection that cannot be made is an error of the call that needs it. A token never
-//! appears in an error or a log.
+//! appears in an error or a log, and is sent in plain text only to a node that has answered in plain text.
 
 use std::io;
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use hyper_util::rt::TokioIo;
-use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::{TcpStream, UnixStream};
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
@@ -32,6 +32,14 @@ pub const UNIX: &str = "unix:";
 const TOKEN: &str = "TENURE_TOKEN";
 const TOKEN_FILE: &str = "TENURE_TOKEN_FILE";
 
+/// Environment variables with the paths of the CA's certificate, and of the client's certificate and key.
+const TLS_AUTHORITY: &str = "TENURE_TLS_AUTHORITY";
+const TLS_CERTIFICATE: &str = "TENURE_TLS_CERTIFICATE";
+const TLS_KEY: &str = "TENURE_TLS_KEY";
+
+/// The preface of an HTTP/2 connection, with an empty `SETTINGS` frame.
+const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0";
+
 /// A channel to one node, for the stubs of [`v1`](crate::v1). It sends the access token with each request.
 pub type Channel = InterceptedService<tonic::transport::Channel, Authorization>;
 
@@ -53,9 +61,25 @@ trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
 impl<S: AsyncRead + AsyncWrite + Send + Unpin> Socket for S {}
 
 impl ConnectOptions {
-    /// Returns options with the access token of `TENURE_TOKEN` or of the file `TENURE_TOKEN_FILE`, if either
-    /// is set.
+    /// Returns the options of [`login_from_env`](Self::login_from_env), with TLS if `TENURE_TLS_AUTHORITY`
+    /// names a CA. `TENURE_TLS_CERTIFICATE` and `TENURE_TLS_KEY` name the client's own certificate.
     pub fn from_env() -> Result<Self, Error> {
+        let login = Self::login_from_env()?;
+        match (file_of(TLS_AUTHORITY)?, file_of(TLS_CERTIFICATE)?, file_of(TLS_KEY)?) {
+            (None, None, None) => Ok(login),
+            (Some(authority), None, None) => login.with_tls(&authority, None),
+            (Some(authority), Some(certificate), Some(key)) => {
+                login.with_tls(&authority, Some((&certificate, &key)))
+            }
+            _ => Err(Error::Config(format!(
+                "a client certificate needs all of {TLS_AUTHORITY}, {TLS_CERTIFICATE} and {TLS_KEY}"
+            ))),
+        }
+    }
+
+    /// Returns options with the access token of `TENURE_TOKEN` or of the file `TENURE_TOKEN_FILE`, if either
+    /// is set. They have no TLS.
+    pub fn login_from_env() -> Result<Self, Error> {
         let token = match (std::env::var(TOKEN), std::env::var_os(TOKEN_FILE)) {
             (Ok(token), _) => token,
             (Err(_), Some(file)) => std::fs::read_to_string(&file)
@@ -97,6 +121,9 @@ impl ConnectOptions {
         // caller's connector.
         let (host, target, connector) = match address.strip_prefix(UNIX) {
             Some(path) => ("localhost", path, Some(boxed(UnixStream::connect))),
+            None if self.connector.is_none() && self.authorization.0.is_some() => {
+                (address, address, Some(boxed(connect_if_plain)))
+            }
             None => (address, address, self.connector.clone()),
         };
 
@@ -117,6 +144,31 @@ impl ConnectOptions {
         };
         Ok(InterceptedService::new(channel, self.authorization.clone()))
     }
+}
+
+/// Reads the file that a variable names. An empty variable counts as unset.
+fn file_of(variable: &str) -> Result<Option<Vec<u8>>, Error> {
+    let Some(file) = std::env::var_os(variable).filter(|file| !file.is_empty()) else { return Ok(None) };
+    let unreadable = |error| Error::Config(format!("{variable}: {file:?} cannot be read: {error}"));
+    std::fs::read(&file).map(Some).map_err(unreadable)
+}
+
+/// Connects to HOST:PORT once a trial connection has got an answer in plain text. HTTP/2 sends its first
+/// request without waiting for the server, so a node that demands TLS would refuse a token too late.
+async fn connect_if_plain(address: String) -> io::Result<TcpStream> {
+    let mut trial = TcpStream::connect(&address).await?;
+    trial.write_all(PREFACE).await?;
+
+    // An HTTP/2 server begins with a short frame, whose first byte is 0. No TLS record begins so.
+    if trial.read_u8().await? != 0 {
+        return Err(io::Error::other(format!(
+            "the access token was not sent without TLS; set {TLS_AUTHORITY}"
+        )));
+    }
+
+    let socket = TcpStream::connect(trial.peer_addr()?).await?;
+    socket.set_nodelay(true)?;
+    Ok(socket)
 }
 
 /// Erases the types of a function that connects, so that options can store any.

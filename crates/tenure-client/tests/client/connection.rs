@@ -4,6 +4,8 @@ use std::sync::Arc;
 
 use rcgen::{CertifiedKey, KeyPair, generate_simple_self_signed};
 use tenure_client::{Client, ConnectOptions, Error, v1};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::TcpListener;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::rustls::pki_types::PrivateKeyDer;
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
@@ -47,6 +49,29 @@ async fn token_reaches_only_trusted_node() {
     let (lease, authorization) = tokio::join!(in_time(client.call_any(get)), answer);
     lease.unwrap();
     assert_eq!((authorization.as_deref(), stranger.is_unasked()), (Some("Bearer secret"), true));
+}
+
+#[tokio::test]
+async fn token_stays_at_home_unless_node_answers_in_plain_text() {
+    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+    let options = ConnectOptions::default().with_token("secret").unwrap();
+    let client = Client::new([listener.local_addr().unwrap().to_string()], options).unwrap();
+
+    // A node with TLS answers with an alert. A request could be on its way by then.
+    let node = tokio::spawn(async move {
+        let (mut socket, _) = listener.accept().await.unwrap();
+        let mut preface = [0; 33];
+        socket.read_exact(&mut preface).await.unwrap();
+        socket.write_all(&[0x15]).await.unwrap();
+
+        let mut rest = Vec::new();
+        socket.read_to_end(&mut rest).await.unwrap();
+        rest
+    });
+
+    let get = async |node| Client::leases(node).get(v1::GetRequest::default()).await;
+    in_time(client.call_any(get)).await.unwrap_err();
+    assert_eq!(node.await.unwrap(), b"");
 }
 
 #[tokio::test]

@@ -158,7 +158,8 @@ async fn supervise(args: &Dev, layout: &Layout) -> Result<()> {
     announce(args, layout);
 
     let tls_authority = args.tls.then(|| certificates::trusted(data));
-    let options = TlsFlags { tls_authority, ..TlsFlags::default() }.secure(ConnectOptions::from_env()?)?;
+    let options =
+        TlsFlags { tls_authority, ..TlsFlags::default() }.secure(ConnectOptions::login_from_env()?)?;
     let ports = Client::new(layout.ports.endpoints(), options)?;
 
     // `operate` ends only with an error.

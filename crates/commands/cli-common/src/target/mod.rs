@@ -249,7 +249,7 @@ impl Target {
             // The client library reads a file too, but names no misleading character in it.
             Some(Token::Variables) => match std::env::var_os("TENURE_TOKEN_FILE") {
                 Some(file) if std::env::var("TENURE_TOKEN").is_err() => PathBuf::from(file),
-                _ => return Ok(ConnectOptions::from_env()?),
+                _ => return Ok(ConnectOptions::login_from_env()?),
             },
         };
 
