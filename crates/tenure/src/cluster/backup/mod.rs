@@ -17,7 +17,7 @@ use std::time::Duration;
 use anyhow::Result;
 use backup::{Cluster, Error, Gap, Keep, Point, Pruned, Repository, Timestamp, Verified};
 use clap::Subcommand;
-use clap::builder::RangedU64ValueParser;
+use clap::builder::{PathBufValueParser, RangedU64ValueParser, TypedValueParser};
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::{Format, Table, or_dash, warn};
 use node::host;
@@ -92,7 +92,21 @@ pub enum BackupCommand {
 pub struct Directory {
     /// Directory of the backups of one cluster.
     #[arg(value_name = "DIR", env = "TENURE_BACKUP_DIR")]
+    #[arg(value_parser = PathBufValueParser::new().try_map(local_path))]
     pub dir: PathBuf,
+}
+
+/// Refuses a URL or `HOST:PATH`. It would become a local directory, which its author takes for a copy on
+/// another site.
+fn local_path(path: PathBuf) -> Result<PathBuf, &'static str> {
+    // As for scp, a colon before the first slash names a host.
+    let first = path.iter().next().unwrap_or_default();
+    if first.as_encoded_bytes().contains(&b':') {
+        return Err(
+            "backups need a directory of this machine; mount the other site, or begin a local name with ./",
+        );
+    }
+    Ok(path)
 }
 
 /// Returns the parser of `--keep-days`. It refuses 0, which could be taken for "no limit".
@@ -320,6 +334,16 @@ pub fn failure(error: Error) -> Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn other_site_is_no_directory() {
+        for remote in ["sftp://host/locks", "s3://bucket", "ann@host:backups", "host:/srv"] {
+            assert!(local_path(remote.into()).is_err(), "{remote}");
+        }
+        for local in ["backups", "/srv/10:00", "./host:backups", "daily/10:00"] {
+            assert_eq!(local_path(local.into()), Ok(local.into()));
+        }
+    }
 
     #[test]
     fn size_has_a_binary_unit() {
