@@ -10,6 +10,7 @@ use anyhow::Result;
 use clap::Subcommand;
 use cli_common::failure::Failure;
 use cli_common::output::{Format, Table};
+use diagnosis::Code;
 use diagnosis::disk::{Forecast, size};
 use diagnosis::security::severity;
 use serde::Serialize;
@@ -124,6 +125,14 @@ async fn quorum(client: &Client) -> Answer {
             status: Level::Critical,
             message: "no quorum: no majority of the nodes answers".into(),
         },
+        // Nodes with full disks still answer each other.
+        Ok(cluster) if cluster.problems.iter().any(|problem| problem.code == Code::NoCommits.as_str()) => {
+            Answer {
+                check,
+                status: Level::Critical,
+                message: "the cluster commits nothing; see `tenure status`".into(),
+            }
+        }
         Ok(cluster) => {
             let status = if cluster.failure_tolerance == 0 { Level::Warning } else { Level::Ok };
             Answer { check, status, message: format!("failure tolerance {}", cluster.failure_tolerance) }
