@@ -47,7 +47,8 @@ pub async fn at<T>(config: &Config, work: impl AsyncFnOnce(StoppedNode) -> Resul
     result
 }
 
-/// Stores the new address of a member in the data directory of a stopped node. Returns that node's id.
+/// Stores the new address of a member in the data directory of a stopped node, with that node's own addresses.
+/// Returns that node's id.
 pub async fn move_member(file: &Path, new: v1::Member) -> Result<u64> {
     let config = Config::load(file)?;
     let store_address = async |stopped: StoppedNode| {
@@ -57,6 +58,11 @@ pub async fn move_member(file: &Path, new: v1::Member) -> Result<u64> {
         let new = Member { id: NodeId(id), name, api, peer, redis, sentinel, http, voter };
         // `with` keeps each known value that `new` leaves empty.
         stopped.move_member(&known.with(new))?;
+
+        // This node writes the stored addresses to the log if it leads first, so its own must be among them.
+        if id != config.node.id {
+            stopped.move_member(&config.contact().member(stopped.node(), true))?;
+        }
         Ok(stopped.node().0)
     };
     at(&config, store_address).await
