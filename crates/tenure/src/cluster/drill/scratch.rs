@@ -1,7 +1,8 @@
 //! The throw-away nodes of the restore drill, and their directory.
 //!
 //! Their files name no exchange and no API key, their environment is empty, and they listen on loopback. They
-//! die with the drill, also after `kill -9`; the next drill then removes their directory.
+//! demand a login, also for a backup of an open cluster. They die with the drill, also after `kill -9`; the
+//! next drill then removes their directory.
 
 use std::fs::{self, File, Permissions};
 use std::os::unix::fs::{MetadataExt, PermissionsExt};
@@ -28,11 +29,13 @@ const MARK: &str = "throw-away";
 /// Dropping it kills the nodes, then removes their data.
 pub struct Scratch {
     nodes: Vec<Process>,
-    /// Client of the nodes' ports, for the restore itself. It has no certificate and no token of the live
-    /// cluster.
+    /// Client of the nodes' ports, for the restore itself. It logs in as their first admin, and has no
+    /// certificate and no token of the live cluster.
     pub ports: Client,
-    /// Client of their admin sockets, which need no login if the backup enforces rights.
+    /// Client of their admin sockets, which need no login.
     pub sockets: Client,
+    /// The section `[access]` of their config files.
+    access: toml::Table,
     layout: Layout,
     _directory: TempDir,
     _lock: File,
@@ -68,9 +71,16 @@ impl Scratch {
         let sockets = login::sockets(NODES, &data);
         let sockets = sockets.ok_or_else(|| wrong("has too long a path for the sockets of nodes".into()))?;
         let ports = Ports::free(NODES).context("no free ports").map_err(failure_of)?.without_exchange();
+
+        // The name must not be that of a user in the backup.
+        let token = access::token::text_of(rand::random());
+        let admin = format!("drill-{:08x}", rand::random::<u32>());
+        let first_admins = toml::Table::from_iter([(admin, access::token::hex_hash_of(&token).into())]);
+
         Ok(Self {
             nodes: Vec::new(),
-            ports: Client::new(ports.endpoints(), ConnectOptions::default())?,
+            access: toml::toml! { access.first_admins = first_admins },
+            ports: Client::new(ports.endpoints(), ConnectOptions::default().with_token(&token)?)?,
             sockets: Client::new(sockets, ConnectOptions::default())?,
             layout: Layout { data, ports, environment: Environment::Cleared },
             _directory: directory,
@@ -100,7 +110,8 @@ impl Scratch {
     pub async fn start(&mut self) -> Result<()> {
         for id in self.layout.ports.ids() {
             // Three nodes on one busy machine would elect needlessly with the default timeouts.
-            let mut node = self.layout.node(id, [toml::toml! { raft.profile = "robust" }])?;
+            let mut node =
+                self.layout.node(id, [toml::toml! { raft.profile = "robust" }, self.access.clone()])?;
             node.start()?;
             self.nodes.push(node);
         }
