@@ -127,7 +127,14 @@ impl Target {
             Some((login, address)) => (Some(login), address),
             None => (None, authority.as_str()),
         };
-        let endpoint = format!("{scheme}://{address}").to_ascii_lowercase().parse().map_err(|_| no_url())?;
+        let endpoint: Endpoint =
+            format!("{scheme}://{address}").to_ascii_lowercase().parse().map_err(|_| no_url())?;
+
+        // The URLs of these services are secrets. A receiver of the user's own can be on a trusted network.
+        let is_own = matches!(kind, Kind::Json | Kind::Heartbeat);
+        if !is_own && !endpoint.is_encrypted && !endpoint.is_loopback() {
+            return Err("the URL would be sent without encryption".into());
+        }
 
         // Telegram and PagerDuty get the recipient in the body, so it is taken out of the query.
         let mut query = Query::of(&uri);
@@ -206,6 +213,21 @@ mod tests {
     }
 
     #[test]
+    fn secret_of_a_service_needs_encryption() {
+        let is_taken = |kind, host| {
+            Target::parse(kind, &format!("http://{host}/sendMessage?chat_id=1&routing_key=k")).is_ok()
+        };
+        for kind in Kind::ALL {
+            let is_own = matches!(kind, Kind::Json | Kind::Heartbeat);
+            assert_eq!(
+                [is_taken(kind, "hooks.example"), is_taken(kind, "127.0.0.1")],
+                [is_own, true],
+                "{kind}"
+            );
+        }
+    }
+
+    #[test]
     fn one_line_names_each_receiver() {
         let key = "k".repeat(ROUTING_KEY_BYTES);
         for (kind, text, address, path, recipient) in [
@@ -220,7 +242,13 @@ mod tests {
             ),
             (Kind::Discord, "https://d/api/webhooks/1/x", "d:443", "/api/v10/webhooks/1/x?wait=true", ""),
             (Kind::Discord, "https://d/api/v9/webhooks/1/x", "d:443", "/api/v9/webhooks/1/x?wait=true", ""),
-            (Kind::Telegram, "http://t/bot1:x/sendMessage?chat_id=%40a", "t:80", "/bot1:x/sendMessage", "@a"),
+            (
+                Kind::Telegram,
+                "https://t/bot1:x/sendMessage?chat_id=%40a",
+                "t:443",
+                "/bot1:x/sendMessage",
+                "@a",
+            ),
             (Kind::Pagerduty, &key, "events.pagerduty.com:443", "/v2/enqueue", &key),
             (Kind::Pagerduty, "https://eu/v2/enqueue?routing_key=k", "eu:443", "/v2/enqueue", "k"),
         ] {

@@ -66,6 +66,14 @@ pub struct Endpoint {
 #[error("must be https://HOST[:PORT] or http://HOST[:PORT], without user, path or query")]
 pub struct InvalidEndpoint;
 
+impl Endpoint {
+    /// Whether the host is this machine, so that nothing crosses a network.
+    pub fn is_loopback(&self) -> bool {
+        let address = self.host.trim_matches(['[', ']']).parse::<std::net::IpAddr>();
+        self.host == "localhost" || address.is_ok_and(|address| address.is_loopback())
+    }
+}
+
 impl FromStr for Endpoint {
     type Err = InvalidEndpoint;
 

@@ -8,7 +8,6 @@
 
 use std::collections::BTreeMap;
 use std::fmt;
-use std::net::IpAddr;
 use std::path::PathBuf;
 
 use domain::{AccountId, VenueId};
@@ -177,7 +176,7 @@ impl Venue {
         };
         let endpoint = endpoint.map_err(|error| format!("{setting} = {url:?} {error}"))?;
 
-        if !is_loopback(&endpoint) && !endpoint.is_encrypted {
+        if !endpoint.is_loopback() && !endpoint.is_encrypted {
             return Err(format!("{setting} = {url:?} is not encrypted; use {scheme}://"));
         }
         if let Some(kind) = Adapter::of_host(&endpoint.host).filter(|kind| *kind != self.kind) {
@@ -188,7 +187,7 @@ impl Venue {
         }
 
         // Any host that is not known as a test exchange counts as a real one.
-        let is_real = !is_loopback(&endpoint) && self.kind.test_network(&endpoint.host).is_none();
+        let is_real = !endpoint.is_loopback() && self.kind.test_network(&endpoint.host).is_none();
         match (is_real, self.live) {
             (true, false) => Err(format!(
                 "{setting} = {url:?} may be a real exchange; to trade there with real money, set live = true"
@@ -209,10 +208,6 @@ pub(super) fn parse_proxy(proxy: Option<&str>, login: Option<&Secret>) -> Result
         Some(Ok(proxy)) if !proxy.is_encrypted => Ok(Some(proxy)),
         Some(_) => Err("proxy must be http://HOST:PORT; a user and password belong in proxy_login".into()),
     }
-}
-
-pub(crate) fn is_loopback(Endpoint { host, .. }: &Endpoint) -> bool {
-    host == "localhost" || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
 }
 
 /// Checks all venues and accounts. The error begins with the name of the setting.

@@ -21,7 +21,6 @@ use wire::v1::probe_request::Probe;
 use super::probe::Prober;
 use super::visit::Visit;
 use super::{CHECK_TIMEOUT, Inspector};
-use crate::config::exchange::is_loopback;
 
 /// Calls at a time. One drill runs at a time, and opens a second call when it has given up the first.
 pub(super) const SESSIONS_MAX: usize = 4;
@@ -133,7 +132,7 @@ async fn why_live(visit: &Visit) -> Result<Option<String>, Status> {
     // Without `live`, each URL is that of a test network, which TLS proves, or on loopback. There it can be a
     // tunnel to any host.
     let Endpoints { primary, fallbacks, .. } = &visit.endpoints;
-    for endpoint in [primary].into_iter().chain(fallbacks).filter(|endpoint| is_loopback(endpoint)) {
+    for endpoint in [primary].into_iter().chain(fallbacks).filter(|endpoint| endpoint.is_loopback()) {
         if !is_simulator(visit, endpoint).await? {
             return Ok(Some(format!(
                 "{endpoint} is not the simulated exchange, so it may lead to a real one"
