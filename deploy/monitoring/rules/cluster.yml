@@ -128,6 +128,21 @@ groups:
           summary: "More than 5 % of the {{ $labels.protocol }} requests fail."
           runbook: docs/runbooks.md#tenurerequestsfailing
 
+      ## Meaning: Nobody holds a declared election, or its lock has no expiry.
+      ## Impact: The service behind the election does not work, or no standby can take over.
+      ## Diagnosis: `tenure status` names the election, and `tenure lease history NAME` its last holders.
+      ## Remedy: Follow docs/problems.md#election_vacant or docs/problems.md#election_endless.
+      - alert: TenureElectionFailing
+        expr: |
+          max by (cluster, code) (
+            tenure_problems{code=~"election_vacant|election_endless"} unless on (cluster, instance) instance:tenure_cut_off
+          ) > 0
+        for: 30s
+        labels: { severity: critical, team: platform }
+        annotations:
+          summary: "An election elects nobody: {{ $labels.code }}."
+          runbook: docs/runbooks.md#tenureelectionfailing
+
       # Every problem without an alert of its own, also those that later versions add.
       ## Meaning: `tenure status` has reported the problem in the label `code` for 5 minutes.
       ## Impact: It depends on the code.
@@ -138,7 +153,7 @@ groups:
           max by (cluster, code) (
             tenure_problems{
               code!~"no_quorum|leader_not_active|no_failure_tolerance|node_unreachable|node_out_of_service|disk_low|certificate_expiring",
-              code!~"backup_stale|drill_overdue|drill_failed",
+              code!~"backup_stale|drill_overdue|drill_failed|election_vacant|election_endless",
               code!~"order_store_full|standbys_missing|lease_in_other_database|lease_of_wrong_type|exchange_down|kill_switch_engaged|breaker_open|account_closed|orders_unresolved|balance_differs",
               code!~"exit_refused|price_ignored|stop_canceled|stop_too_large|trades_unassigned|coins_missing|position_stranded|day_ahead",
               code!~"liquidation_near|position_liquidated|position_differs|stop_failed|stop_lost|settings_differ|flatten_waiting|flatten_incomplete|countdown_failed|exchange_overloaded|income_unread|journal_differs|verification_behind|settings_unread",

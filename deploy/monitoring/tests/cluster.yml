@@ -179,6 +179,22 @@ tests:
           - exp_labels: { cluster: a, protocol: grpc, severity: critical, team: platform }
             exp_annotations: { summary: "More than 5 % of the grpc requests fail.", runbook: "docs/runbooks.md#tenurerequestsfailing" }
 
+  - name: an election that elects nobody pages
+    interval: 15s
+    input_series:
+      - { series: 'tenure_problems{cluster="a", instance="a1", code="election_vacant"}', values: 1x24 }
+      - { series: 'tenure_problems{cluster="a", instance="a1", code="election_endless"}', values: 1 0x23 }
+    alert_rule_test:
+      - { alertname: TenureElectionFailing, eval_time: 15s, exp_alerts: [] }
+      - alertname: TenureElectionFailing
+        eval_time: 30s
+        exp_alerts:
+          - exp_labels: { cluster: a, code: election_vacant, severity: critical, team: platform }
+            exp_annotations:
+              summary: "An election elects nobody: election_vacant."
+              runbook: docs/runbooks.md#tenureelectionfailing
+      - { alertname: TenureProblem, eval_time: 6m, exp_alerts: [] }
+
   - name: problems fire once, and only without an alert of their own
     interval: 1m
     input_series:

@@ -62,6 +62,7 @@ codes! {
     TlsOptional => "tls_optional",
     KeyStoreFull => "key_store_full",
     ElectionVacant => "election_vacant",
+    ElectionEndless => "election_endless",
     ElectionFlapping => "election_flapping",
     PasswordsDiffer => "passwords_differ",
     NotificationFailed => "notification_failed",

@@ -243,7 +243,10 @@ fn balance_difference(finding: &v1::Finding) -> Problem {
 /// Converts a node's warning about trading, which brings its own code and texts.
 fn note_problem(note: &v1::TradingNote, causes: &Causes<'_>) -> Problem {
     let v1::TradingNote { code, what, next, account, subject, is_warning: _ } = note.clone();
-    let is_critical = code == Code::OrdersUnclaimed.as_str();
+    let is_critical = matches!(
+        Code::from_name(&code),
+        Some(Code::OrdersUnclaimed | Code::ElectionVacant | Code::ElectionEndless)
+    );
     let severity = if is_critical { v1::Severity::Critical } else { v1::Severity::Warning };
     let problem = Problem { code, severity: severity.into(), what, next, subject, ..Problem::default() };
 

@@ -147,7 +147,7 @@ pub(crate) async fn history(replica: &Replica, name: &str) -> Result<v1::ListGra
     Ok(v1::ListGrantsResponse { header: Some(header), grants, since_unix_ms: since.wall_ms })
 }
 
-/// Returns a warning for each election that nobody holds, and for each that keeps changing hands.
+/// Returns a warning for each election that nobody holds, that never ends, or that keeps changing hands.
 pub(crate) fn notes(state: &State) -> Vec<v1::TradingNote> {
     let (elections, now) = (state.elections(), state.now());
     let warning = |code: Code, name: &LeaseName, what: String, next: &str| v1::TradingNote {
@@ -168,13 +168,23 @@ pub(crate) fn notes(state: &State) -> Vec<v1::TradingNote> {
         };
         warning(Code::ElectionVacant, name, what, next)
     });
+    let is_endless = |name: &&LeaseName| {
+        let grant = elections.histories.get(*name).and_then(History::present);
+        let is_old = grant.is_some_and(|grant| grant.from.at.plus_ms(ELECTION_VACANT_MS) <= now);
+        is_old && state.get(&name.key()).is_some_and(|lock| lock.expires_at.is_none())
+    };
+    let endless = elections.declared.keys().filter(is_endless).map(|name| {
+        let what = format!("the lock of the election {name} has no expiry, so no standby can take over");
+        warning(Code::ElectionEndless, name, what, "give it one with PEXPIRE, or finish the move from Redis")
+    });
     let flapping = elections.declared.keys().filter(|name| elections.is_flapping(name, now)).map(|name| {
         let minutes = ELECTION_FLAPPING_WINDOW_MS / 60_000;
         let what =
             format!("the election {name} has lost {ELECTION_FLAPPING_CHANGES} holders in {minutes} minutes");
         warning(Code::ElectionFlapping, name, what, "read the logs of its holders, and check their TTL")
     });
-    vacant.take(RISK_NOTES_PER_CODE_MAX).chain(flapping.take(RISK_NOTES_PER_CODE_MAX)).collect()
+    let most = RISK_NOTES_PER_CODE_MAX;
+    vacant.take(most).chain(endless.take(most)).chain(flapping.take(most)).collect()
 }
 
 /// Returns each election's time without a holder. `leases` gives the period, its unknown time, and its

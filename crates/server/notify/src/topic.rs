@@ -193,6 +193,9 @@ fn rule(name: &str) -> Option<(&str, Duration)> {
         | Code::ElectionFlapping
         | Code::StopCanceled => (name, Duration::ZERO),
 
+        // A holder that renews with `SET` and then `EXPIRE` has no expiry for a moment.
+        Code::ElectionEndless => (name, MINOR_DELAY),
+
         // The diagnosis has counted these over minutes. They have incidents of their own, because those of
         // the node and of the exchange end between two failures, or never begin.
         Code::NodeCrashLoop | Code::ExchangeFlapping => (name, Duration::ZERO),

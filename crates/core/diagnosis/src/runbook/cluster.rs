@@ -143,11 +143,23 @@ pub(super) const RUNBOOKS: &[Runbook] = &[
     },
     Runbook {
         code: "election_vacant",
-        severity: "warning",
+        severity: "critical",
         meaning: "No process has held a declared election for 30 s.",
         steps: &[
             "Start a candidate.",
             "If candidates run, check that they reach this cluster and use database 0.",
+        ],
+        manual: "election.md#watch-the-election",
+    },
+    Runbook {
+        code: "election_endless",
+        severity: "critical",
+        meaning: "The lock of a declared election has no expiry, so no standby can ever take over. Its holder may \
+                  have died between `SETNX` and `EXPIRE`, or a move from Redis has closed the election.",
+        steps: &[
+            "During a move from Redis, finish the move.",
+            "Otherwise give the lock its usual TTL with `PEXPIRE NAME MS`, and let the bots take it with one \
+             `SET NX PX`.",
         ],
         manual: "election.md#watch-the-election",
     },

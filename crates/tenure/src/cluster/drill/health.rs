@@ -89,6 +89,7 @@ pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
         | Code::BotCrashLoop
         | Code::BotCutOff
         | Code::ElectionVacant
+        | Code::ElectionEndless
         | Code::ElectionFlapping
         | Code::OrdersUnclaimed
         | Code::StateUnsaved
