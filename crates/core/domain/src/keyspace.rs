@@ -26,6 +26,7 @@
 pub mod alteration;
 mod alteration_result;
 mod blocks;
+mod counters;
 mod expiry;
 pub mod hash;
 pub mod index_range;
@@ -178,7 +179,7 @@ impl Keyspace {
     }
 
     pub(crate) fn reserve(&mut self, keys: ReservedKeys) {
-        self.reserved_count = keys.0.keys().filter(|key| self.entries.contains_key(key)).count();
+        self.reserved_count = keys.keys.keys().filter(|key| self.entries.contains_key(key)).count();
         self.reserved = Arc::new(keys);
     }
 
@@ -275,16 +276,18 @@ impl Keyspace {
         Some(entry)
     }
 
-    /// Removes all keys of a database, or of all databases, and returns their number. Blocked keys go too.
-    pub(crate) fn flush(&mut self, serial: Serial, database: Option<u8>) -> u64 {
+    /// Removes all keys of a database, or of all databases, and returns their number. Blocked keys go too,
+    /// and the counters of elections stay.
+    pub(crate) fn flush(&mut self, change: Change, database: Option<u8>) -> u64 {
         let gone: Vec<Key> = self
             .entries
             .keys()
             .filter(|key| database.is_none_or(|database| key.database == database))
+            .filter(|key| !self.only_rises(change, key))
             .cloned()
             .collect();
         for key in &gone {
-            self.remove(serial, key);
+            self.remove(change.serial, key);
         }
         gone.len() as u64
     }
@@ -316,7 +319,8 @@ impl Keyspace {
     }
 
     /// Changes the expiry of a key, as `EXPIRE` and `PERSIST` do. Answers whether it did. It does not if the
-    /// key is absent, has another `holder`, or is a lease that is blocked after a recovery.
+    /// key is absent, has another `holder`, or is a lease that is blocked after a recovery. Nor does the
+    /// counter of an election get an expiry: an error would fail a library that gives each key one.
     pub(crate) fn expire(
         &mut self,
         change: Change,
@@ -327,6 +331,10 @@ impl Keyspace {
     ) -> Result<Answer, Refusal> {
         let Some(entry) = self.entries.get(&key) else { return Ok(Answer::Changed(false)) };
         if entry.is_blocked(change.epoch) || !holder.map_or(Ok(true), |holder| entry.is_held_by(holder))? {
+            return Ok(Answer::Changed(false));
+        }
+
+        if expiry != Expiry::Never && self.only_rises(change, &key) {
             return Ok(Answer::Changed(false));
         }
 

@@ -321,6 +321,13 @@ pub const RENAMING_KEEPS_LOSS: FeatureLevel = FeatureLevel(9);
 /// From this level on, a restore or a recovery refuses the idempotency keys that it may have lost.
 pub const LOST_KEYS_ARE_REFUSED: FeatureLevel = FeatureLevel(9);
 
+/// From this level on, the counter of an election only rises.
+pub const COUNTERS_ONLY_RISE: FeatureLevel = FeatureLevel(9);
+
+/// From this level on, a lease prefix covers the lease of a strategy only if it is the whole name, or ends
+/// with a separator.
+pub const WHOLE_LEASE_NAMES: FeatureLevel = FeatureLevel(9);
+
 impl Default for FeatureLevel {
     fn default() -> Self {
         Self::UNRECORDED

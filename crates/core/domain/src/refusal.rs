@@ -43,4 +43,6 @@ pub enum Refusal {
     ReusedId = 14,
     /// The command would change a key that is blocked after a recovery or a restore.
     Blocked = 15,
+    /// The command would lower or remove the counter of an election.
+    CounterMustRise = 16,
 }

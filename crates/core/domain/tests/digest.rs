@@ -466,7 +466,7 @@ fn every_answer_field_changes_the_digest() {
     }
 }
 
-const REFUSALS: [Refusal; 16] = [
+const REFUSALS: [Refusal; 17] = [
     Refusal::StaleStamp,
     Refusal::Late,
     Refusal::Overload,
@@ -483,6 +483,7 @@ const REFUSALS: [Refusal; 16] = [
     Refusal::NotANumber,
     Refusal::ReusedId,
     Refusal::Blocked,
+    Refusal::CounterMustRise,
 ];
 
 #[test]

@@ -137,6 +137,7 @@ fn reason(refusal: Refusal) -> &'static str {
         Refusal::NotANumber => "not a number",
         Refusal::ReusedId => "the id of another request",
         Refusal::Blocked => "the key is blocked",
+        Refusal::CounterMustRise => "the counter must rise",
     }
 }
 

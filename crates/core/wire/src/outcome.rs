@@ -157,6 +157,7 @@ impl From<domain::Refusal> for log::Refusal {
             domain::Refusal::NotANumber => Self::NotANumber,
             domain::Refusal::ReusedId => Self::ReusedId,
             domain::Refusal::Blocked => Self::Blocked,
+            domain::Refusal::CounterMustRise => Self::CounterMustRise,
         }
     }
 }
@@ -183,6 +184,7 @@ impl TryFrom<log::Refusal> for domain::Refusal {
             log::Refusal::NotANumber => Self::NotANumber,
             log::Refusal::ReusedId => Self::ReusedId,
             log::Refusal::Blocked => Self::Blocked,
+            log::Refusal::CounterMustRise => Self::CounterMustRise,
         })
     }
 }

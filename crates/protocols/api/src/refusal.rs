@@ -204,6 +204,9 @@ pub(crate) fn from_refusal(refusal: Refusal) -> Status {
         Refusal::WrongKind => Reason::Refused.status(
             "a Redis client stores a value of another type under this name, so it is not a lease; choose another name",
         ),
+        Refusal::CounterMustRise => {
+            Reason::Refused.status("this name is the counter of an election, and not a lease; choose another name")
+        }
         Refusal::ReusedId => reused_request_id(),
         Refusal::NotAnInteger
         | Refusal::Overflow

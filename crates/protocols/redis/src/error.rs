@@ -363,6 +363,11 @@ pub enum Error {
          wait until it expires (see PTTL), or use another key"
     )]
     KeyBlocked,
+    #[error(
+        "ERR command not executed: the key is the counter of an election, which only rises; \
+         to begin it anew, run `tenure election remove` first"
+    )]
+    CounterMustRise,
     #[error("ERR this node is out of service because it was removed or its data is wrong; use another node")]
     OutOfService,
     #[error("ERR command not executed: longer than the limit of {BATCH_BYTES_MAX} bytes for a log entry")]
@@ -424,6 +429,7 @@ impl Error {
             Refusal::Overload => Self::Overloaded("too many commands in a short time"),
             Refusal::Full => Self::Full,
             Refusal::Blocked => Self::KeyBlocked,
+            Refusal::CounterMustRise => Self::CounterMustRise,
             Refusal::NotAnInteger if command == "hincrby" => Self::HashValueNotAnInteger,
             Refusal::NotAnInteger => Self::NotAnInteger,
             Refusal::WrongKind => Self::WrongKind,

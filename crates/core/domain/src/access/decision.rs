@@ -34,6 +34,10 @@ pub enum Denial {
         name: String,
     },
     DeskLease,
+    /// The lease of a strategy begins with a prefix of the user that ends within a word.
+    OtherStrategy {
+        name: String,
+    },
     AllLeases,
     Account(AccountId),
     AllAccounts,
@@ -45,14 +49,18 @@ pub fn allows(rights: &Rights, permission: Permission, subject: Subject<'_>) -> 
         return Err(Denial::Role { has: rights.role, needs: permission.least_role() });
     }
 
+    let text = |name| String::from_utf8_lossy(name).into_owned();
+
     // The role is enough, so the user's scope of leases and accounts decides.
     match subject {
         Subject::Cluster => Ok(()),
         Subject::DeskLease(_) if rights.role == Role::Client => Err(Denial::DeskLease),
-        Subject::Lease(name) | Subject::DeskLease(name) if rights.covers_lease(name) => Ok(()),
-        Subject::Lease(name) | Subject::DeskLease(name) => {
-            Err(Denial::Lease { name: String::from_utf8_lossy(name).into_owned() })
+        Subject::DeskLease(name) if rights.covers_desk_lease(name) => Ok(()),
+        Subject::DeskLease(name) if rights.covers_lease(name) => {
+            Err(Denial::OtherStrategy { name: text(name) })
         }
+        Subject::Lease(name) if rights.covers_lease(name) => Ok(()),
+        Subject::Lease(name) | Subject::DeskLease(name) => Err(Denial::Lease { name: text(name) }),
         Subject::AllLeases if rights.covers_all_leases() => Ok(()),
         Subject::AllLeases => Err(Denial::AllLeases),
         Subject::Account(account) if rights.covers_account(account) => Ok(()),
@@ -70,6 +78,11 @@ impl fmt::Display for Denial {
             Self::DeskLease => {
                 write!(f, "this is the lease of a strategy, which the role client must not use")
             }
+            Self::OtherStrategy { name } => write!(
+                f,
+                "{name:?} is the lease of a strategy, which needs its whole name as a lease prefix, or a prefix that \
+                 ends with a separator"
+            ),
             Self::AllLeases => write!(f, "this needs a right to all leases"),
             Self::Account(account) => write!(f, "the user has no right to the account {account}"),
             Self::AllAccounts => write!(f, "this needs a right to all accounts"),

@@ -31,6 +31,11 @@ impl Role {
     pub const ALL: [Self; 6] =
         [Self::Viewer, Self::Trader, Self::Operator, Self::Admin, Self::Backup, Self::Client];
 
+    /// Whether lease prefixes and accounts limit a user with this role.
+    pub fn has_scope(self) -> bool {
+        matches!(self, Self::Viewer | Self::Trader | Self::Operator)
+    }
+
     pub fn name(self) -> &'static str {
         match self {
             Self::Viewer => "viewer",

@@ -36,6 +36,13 @@ impl LeasePrefix {
     pub fn covers(&self, name: &[u8]) -> bool {
         name.starts_with(self.0.as_bytes())
     }
+
+    /// Whether the prefix covers the lease of a strategy. `grid` must not cover the neighbour `grid-eth`, but
+    /// `grid-` and the empty prefix are meant to.
+    fn covers_strategy(&self, lease: &[u8]) -> bool {
+        let ends_within_word = self.0.ends_with(char::is_alphanumeric);
+        lease == self.0.as_bytes() || (self.covers(lease) && !ends_within_word)
+    }
 }
 
 impl fmt::Debug for LeasePrefix {
@@ -123,6 +130,12 @@ impl Rights {
                 self.leases.iter().any(|prefix| prefix.covers(name))
             }
         }
+    }
+
+    /// Whether the scope has this lease of a strategy.
+    pub fn covers_desk_lease(&self, name: &[u8]) -> bool {
+        let is_named = || self.leases.iter().any(|prefix| prefix.covers_strategy(name));
+        self.role == Role::Admin || (self.role.has_scope() && is_named())
     }
 
     pub fn covers_all_leases(&self) -> bool {

@@ -3,10 +3,15 @@
 
 use std::collections::BTreeMap;
 
-use crate::Key;
+use crate::access::Subject;
+use crate::{Key, Role};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct ReservedKeys(pub(crate) BTreeMap<Key, Reservation>);
+pub struct ReservedKeys {
+    pub(crate) keys: BTreeMap<Key, Reservation>,
+    /// Whether the cluster has [`level::WHOLE_LEASE_NAMES`](crate::level::WHOLE_LEASE_NAMES).
+    pub(crate) has_whole_names: bool,
+}
 
 /// The reason why a key has room.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,15 +25,29 @@ pub(crate) enum Reservation {
 
 impl ReservedKeys {
     pub fn is_desk_lease(&self, key: &Key) -> bool {
-        self.0.get(key) == Some(&Reservation::DeskLease)
+        self.keys.get(key) == Some(&Reservation::DeskLease)
+    }
+
+    /// Returns a name as the subject of a request by a user with this role.
+    pub fn subject<'a>(&self, role: Role, name: &'a [u8]) -> Subject<'a> {
+        let depends_on_desk = role == Role::Client || (self.has_whole_names && role.has_scope());
+        if depends_on_desk && self.is_desk_lease(&Key::new(0, name)) {
+            Subject::DeskLease(name)
+        } else {
+            Subject::Lease(name)
+        }
+    }
+
+    pub(crate) fn is_counter(&self, key: &Key) -> bool {
+        self.keys.get(key) == Some(&Reservation::Counter)
     }
 
     /// Returns whether the key is an election or the lease of a strategy.
     pub(crate) fn is_named_lease(&self, key: &Key) -> bool {
-        matches!(self.0.get(key), Some(Reservation::DeskLease | Reservation::Election))
+        matches!(self.keys.get(key), Some(Reservation::DeskLease | Reservation::Election))
     }
 
     pub(crate) fn contains(&self, key: &Key) -> bool {
-        self.0.contains_key(key)
+        self.keys.contains_key(key)
     }
 }

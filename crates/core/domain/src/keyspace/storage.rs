@@ -1,5 +1,8 @@
 //! Copies of the keyspace: its share of the digest, of a snapshot, and of the changes for the state store.
 
+use std::sync::Arc;
+
+use super::reserved::Reservation;
 use super::{Entry, Keyspace};
 use crate::digest::Hasher;
 use crate::{Extent, Key, Traces};
@@ -18,6 +21,9 @@ impl Keyspace {
 
     /// Copies a key from another keyspace, if it exists there.
     pub(crate) fn copy_from(&mut self, source: &Self, key: &Key) {
+        if source.reserved.is_counter(key) && self.get(key).is_none() {
+            Arc::make_mut(&mut self.reserved).keys.insert(key.clone(), Reservation::Counter);
+        }
         let Some(mut entry) = source.get(key).cloned() else { return };
 
         // The copy knows no named leases, and must block them all the same.

@@ -30,6 +30,7 @@ impl State {
             acquires,
         };
         self.keys.check_blocks(change, &action)?;
+        self.keys.check_counters(change, &action)?;
 
         Ok(match action {
             Action::Tick => Answer::Done,
@@ -63,7 +64,7 @@ impl State {
                     return Err(Refusal::TooLarge);
                 }
                 self.audit(at, *audit)?;
-                Answer::Count(self.keys.flush(serial, database))
+                Answer::Count(self.keys.flush(change, database))
             }
 
             Action::Acquire { key, holder, ttl_ms, take_over } => {

@@ -103,7 +103,7 @@ pub(super) fn reserve_keys(state: &mut State) {
     let strategies = state.trading().configuration.strategies();
     keys.extend(strategies.map(|strategy| (strategy.lease.key(), Reservation::DeskLease)));
 
-    state.keys.reserve(ReservedKeys(keys));
+    state.keys.reserve(ReservedKeys { keys, has_whole_names: state.clock.level >= level::WHOLE_LEASE_NAMES });
 }
 
 /// Records the holders of the named leases that a command or an expiry has changed. `end` is the way in which

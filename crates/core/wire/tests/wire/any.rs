@@ -324,7 +324,7 @@ fn lease() -> impl Strategy<Value = Lease> {
         .prop_map(|(holder, token, ttl_ms, remaining_ms)| Lease { holder, token, ttl_ms, remaining_ms })
 }
 
-pub(crate) const REFUSALS: [Refusal; 16] = [
+pub(crate) const REFUSALS: [Refusal; 17] = [
     Refusal::StaleStamp,
     Refusal::Late,
     Refusal::Overload,
@@ -341,6 +341,7 @@ pub(crate) const REFUSALS: [Refusal; 16] = [
     Refusal::NotANumber,
     Refusal::ReusedId,
     Refusal::Blocked,
+    Refusal::CounterMustRise,
 ];
 
 /// Generates the answer of a command or of a transaction.
