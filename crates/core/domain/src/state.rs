@@ -11,6 +11,7 @@
 
 mod dispatch;
 mod elections;
+mod lease_grants;
 mod parts;
 mod reads;
 mod shortage;

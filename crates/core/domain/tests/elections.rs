@@ -9,8 +9,9 @@ use domain::limits::{
 use domain::orders::id::Tag;
 use domain::trading::command::TradingAction;
 use domain::{
-    Action, Alteration, Answer, Cause, Command, Epoch, EpochShare, Expiry, HashChange, Key, LogTime, NodeId,
-    Position, Refusal, SetCondition, Stamp, State, Tenure, Value, level,
+    AccessAction, Action, Alteration, Answer, Cause, Command, Epoch, EpochShare, ExpireCondition, Expiry,
+    HashChange, Key, LeasePrefix, LogTime, NodeId, Position, Refusal, Rights, Role, Scratch, SetCondition,
+    Stamp, State, Tenure, Value, level,
 };
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -345,4 +346,70 @@ proptest! {
         let restored = State::from_image(cluster.state.image(), cluster.state.digest()).expect("the same digest");
         prop_assert_eq!(restored.keys().reserved(), cluster.state.keys().reserved());
     }
+}
+
+/// Returns an action that names the counter `fence`, alone or beside another key.
+fn action_on_counter() -> impl Strategy<Value = Action> {
+    let expiry = || prop::sample::select(vec![Expiry::Keep, Expiry::Never, Expiry::InMs(5), Expiry::InMs(0)]);
+    let value = || prop::sample::select(vec!["-1", "0", "3", "40", "text"]);
+    let pair = |name, value: &str| (key(name), value.as_bytes().into());
+    let copy = |from, to, moves| Action::Copy { from: key(from), to: key(to), if_absent: false, moves };
+
+    prop_oneof![
+        (-3_i64..4).prop_map(|by| Action::Increment { key: key("fence"), by }),
+        (value(), expiry()).prop_map(|(value, expiry)| set("fence", value, expiry)),
+        (value(), any::<bool>()).prop_map(move |(value, if_none_exist)| {
+            Action::SetMany { pairs: vec![pair("other", "1"), pair("fence", value)], if_none_exist }
+        }),
+        expiry().prop_map(|expiry| Action::Touch { key: key("fence"), expiry }),
+        expiry().prop_map(|expiry| {
+            Action::Expire { key: key("fence"), expiry, condition: ExpireCondition::Always, holder: None }
+        }),
+        any::<bool>().prop_map(move |moves| copy("fence", "other", moves)),
+        any::<bool>().prop_map(move |moves| copy("other", "fence", moves)),
+        Just(Action::Remove { keys: vec![key("other"), key("fence")], holder: None }),
+        Just(Action::Take { key: key("fence") }),
+        Just(Action::Acquire { key: key("fence"), holder: (*b"0").into(), ttl_ms: 5, take_over: true }),
+        Just(Action::Flush { database: None, audit: audit() }),
+    ]
+}
+
+proptest! {
+    /// A script runs on a copy first, which must give it the answer that the log will give.
+    #[test]
+    fn counter_only_rises(actions in vec(action_on_counter(), 1..12)) {
+        let mut cluster = Cluster::new();
+        cluster.run(Action::RaiseLevel { level: level::COUNTERS_ONLY_RISE, audit: audit() });
+
+        let mut last_token = 0;
+        for action in actions {
+            let mut copy = Scratch::new(&cluster.state, cluster.now);
+            ["fence", "other"].into_iter().for_each(|name| copy.copy(&key(name), &cluster.state));
+            let foreseen = copy.run(action.clone());
+            let is_refused = |answer: Answer| matches!(answer, Answer::Refused(_));
+            prop_assert_eq!(is_refused(cluster.run(action)), is_refused(foreseen));
+
+            cluster.pass(10);
+            let Answer::Integer(token) = cluster.increment("fence", 1) else { panic!("it is no number") };
+            prop_assert!(token > last_token, "{token} after {last_token}");
+            last_token = token;
+        }
+    }
+}
+
+#[test]
+fn upgrade_leaves_each_user_its_strategies() {
+    let mut cluster = Cluster::new();
+    cluster.configure("grid-eth");
+    for (user, prefix) in [("partial", "grid"), ("family", "grid-"), ("other", "trend")] {
+        let rights =
+            Rights { leases: [LeasePrefix::new(prefix).unwrap()].into(), ..Rights::new(Role::Trader) };
+        let add = AccessAction::AddUser { user: user.parse().unwrap(), rights, audit: audit() };
+        cluster.run(Action::Access(Box::new(add)));
+    }
+
+    cluster.run(Action::RaiseLevel { level: level::WHOLE_LEASE_NAMES, audit: audit() });
+    let users = cluster.state.access().users.values();
+    let prefixes = users.map(|user| Vec::from_iter(user.rights.leases.iter().map(LeasePrefix::as_str)));
+    assert_eq!(Vec::from_iter(prefixes), [&["grid-"][..], &["trend"], &["grid", "grid-eth"]]);
 }

@@ -16,7 +16,7 @@ use consensus::environment::Identity;
 use consensus::{Environment, Replica};
 use domain::access::{Subject, allows};
 use domain::{
-    Access, Action, Audit, Denial, Key, Permission, ReservedKeys, Rights, Role, Serial, TokenHash, UserName,
+    Access, Action, Audit, Denial, Permission, ReservedKeys, Rights, Role, Serial, TokenHash, UserName,
 };
 use tokio::sync::watch;
 
@@ -263,12 +263,8 @@ impl Gate {
             Err(refused) => return Err(refused),
         };
 
-        // Only the role `client` depends on the desk, so the others are spared the lookup.
-        let is_of_desk = |name: &[u8]| self.0.reserved_keys.borrow().is_desk_lease(&Key::new(0, name));
         let subject = match subject {
-            Subject::Lease(name) if rights.role == Role::Client && is_of_desk(name) => {
-                Subject::DeskLease(name)
-            }
+            Subject::Lease(name) => self.0.reserved_keys.borrow().subject(rights.role, name),
             other => other,
         };
 
@@ -292,7 +288,11 @@ impl Gate {
                 ReadScope::BesideDesk(self.0.reserved_keys.borrow().clone())
             }
             Ok(_) => match &caller.login {
-                Some(login) => ReadScope::Limited(access.clone(), login.user.clone()),
+                Some(login) => ReadScope::Limited(
+                    access.clone(),
+                    login.user.clone(),
+                    self.0.reserved_keys.borrow().clone(),
+                ),
                 None => ReadScope::Nothing,
             },
             Err(_) => ReadScope::Nothing,
@@ -303,6 +303,12 @@ impl Gate {
     pub fn has_limited_accounts(&self, caller: &Caller) -> bool {
         let access = self.0.access.borrow();
         self.rights(&access, caller).is_ok_and(|rights| !rights.covers_all_accounts())
+    }
+
+    /// Whether the caller is logged in and has no right to all leases, also while rights are not enforced.
+    pub fn has_limited_leases(&self, caller: &Caller) -> bool {
+        let access = self.0.access.borrow();
+        self.rights(&access, caller).is_ok_and(|rights| !rights.covers_all_leases())
     }
 
     /// Returns the role of the caller, also while rights are not enforced.

@@ -9,7 +9,8 @@ use std::sync::Arc;
 
 use client_memory::Priority;
 use consensus::{Reading, Replica, Watch};
-use domain::{Action, Answer, Key, LeaseName, Token};
+use domain::limits::TEXT_BYTES_MAX;
+use domain::{Action, Answer, Audit, Key, LeaseName, Token};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tokio_stream::wrappers::ReceiverStream;
@@ -61,6 +62,19 @@ impl Leases {
     /// Creates the service. `wall_ms` is the clock for the audit history.
     pub fn new(replica: Replica, wall_ms: WallClock) -> Self {
         Self { replica, wall_ms }
+    }
+
+    /// Returns the record of a release by an operator.
+    fn audit_of_release(&self, name: &str, holder: &str, reason: v1::Reason) -> Audit {
+        // A record with a text beyond the limit would be refused.
+        let cut = |text: String| text[..text.floor_char_boundary(TEXT_BYTES_MAX)].to_owned();
+        Audit {
+            wall_ms: (self.wall_ms)(),
+            actor: cut(reason.actor),
+            action: "lease release".into(),
+            subject: cut(format!("{name} of {holder}")),
+            reason: cut(reason.text),
+        }
     }
 
     async fn execute(&self, id: &WriteId, action: Action) -> Result<LeaseOutcome, Status> {
@@ -284,7 +298,8 @@ impl LeaseService for Leases {
         request: Request<v1::ReleaseRequest>,
     ) -> Result<Response<v1::ReleaseResponse>, Status> {
         let id = WriteId::of(Method::LeaseRelease, &request);
-        let v1::ReleaseRequest { name, holder, token: number, request_id: _, failed } = request.into_inner();
+        let v1::ReleaseRequest { name, holder, token: number, request_id: _, failed, reason } =
+            request.into_inner();
         let token = Some(token(number)?);
         // An unfinished upgrade must not keep a lease from being released. So below that level the report
         // that the holder's program has failed is dropped.
@@ -293,6 +308,13 @@ impl LeaseService for Leases {
         let outcome = self.execute(&id, action).await?;
         if !outcome.granted {
             return Err(not_held(&holder, token, &outcome));
+        }
+        // The lease is free whatever becomes of the record, so the answer must say that.
+        if let Some(reason) = reason {
+            let audit = Action::Audit(Box::new(self.audit_of_release(&name, &holder, reason)));
+            if let Some(Err(error)) = self.replica.propose(vec![audit]).await.pop() {
+                tracing::warn!(lease = name, %error, "the release by an operator may lack its audit record");
+            }
         }
         Ok(Response::new(v1::ReleaseResponse { header: Some(outcome.header) }))
     }

@@ -151,7 +151,14 @@ pub(crate) async fn release(
 ) -> Result<Reply<View>, Refusal> {
     let Release { holder, token, failed, request_id } = body;
     let request_id = parse_request_id(request_id.as_deref())?;
-    let request = v1::ReleaseRequest { name: name.clone(), holder, token, request_id, failed };
+    let request = v1::ReleaseRequest {
+        name: name.clone(),
+        holder,
+        token,
+        request_id,
+        failed,
+        reason: Some(v1::Reason::default()),
+    };
     let v1::ReleaseResponse { header } = leases.release(Request::new(request)).await?.into_inner();
     Ok(Reply::new(header, View::new(name, None)))
 }

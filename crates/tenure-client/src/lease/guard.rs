@@ -287,7 +287,14 @@ impl Grant {
     async fn release(&self, failed: bool) -> Result<(), Error> {
         let Self { nodes, options, token, .. } = self;
         let (name, holder) = (options.name.clone(), options.holder.clone());
-        let request = &v1::ReleaseRequest { name, holder, token: *token, request_id: request_id(), failed };
+        let request = &v1::ReleaseRequest {
+            name,
+            holder,
+            token: *token,
+            request_id: request_id(),
+            failed,
+            reason: None,
+        };
 
         let call = |node| async move { Client::leases(node).release(request.clone()).await };
         let asking = nodes.hedged(Hedge::AnyNode { pause: options.retry_after() }, call);

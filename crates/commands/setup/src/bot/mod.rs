@@ -39,8 +39,7 @@ pub struct Bot {
     /// The set-up folder. Its cluster must run, and have the account.
     #[arg(value_name = "DIR")]
     directory: PathBuf,
-    /// Name of the bot, and of its user, strategy and lease. No name may begin with another: grid-1 and
-    /// grid-2, not grid and grid2.
+    /// Name of the bot, and of its user, strategy and lease.
     name: String,
     /// Account on which it trades.
     #[arg(long)]
@@ -134,6 +133,10 @@ impl Bot {
     fn check(&self) -> Result<(), Failure> {
         names::check("the bot's name", &self.name)?;
         names::check("--trader", self.trader())?;
+        // Its user gets the name as a lease prefix, which would cover other strategies then.
+        if !self.name.ends_with(char::is_alphanumeric) {
+            return Err(Failure::usage("the bot's name must end with a letter or a digit".into()));
+        }
         if self.ttl < TTL_MIN {
             return Err(Failure::usage(format!(
                 "--ttl must be at least {}",

@@ -110,8 +110,7 @@ impl<'a> Strategy<'a> {
     }
 }
 
-/// Refuses a bot that does not fit a strategy of its name, or that could acquire the lease of another one, or
-/// the reverse.
+/// Refuses a bot that does not fit a strategy of its name, or that has the lease of another one.
 fn check_compatible(strategy: &v1::Strategy, bot: &Bot) -> Result<()> {
     let v1::Strategy { id, lease, accounts, .. } = strategy;
     if *id == bot.name {
@@ -125,14 +124,10 @@ fn check_compatible(strategy: &v1::Strategy, bot: &Bot) -> Result<()> {
         return Err(conflict(message, "give the bot another name, or change that strategy in the desk file"));
     }
 
-    if lease.starts_with(&bot.name) || bot.name.starts_with(lease) {
-        let message = format!(
-            "the permission for a lease covers all that begin with its name, so {} overlaps the lease {lease} of the strategy {id}",
-            bot.name
-        );
+    if *lease == bot.name {
         return Err(conflict(
-            message,
-            "choose names of which none begins with another, such as grid-btc and grid-eth",
+            format!("the strategy {id} has the lease {lease}"),
+            "give the bot another name",
         ));
     }
     Ok(())

@@ -197,7 +197,7 @@ impl State {
 
     /// Applies a command on users, and writes it to the audit history. A rejection, such as an unknown user,
     /// is an answer; only an audit text that is too long is a [`Refusal`].
-    fn access_action(&mut self, at: Position, action: AccessAction) -> Result<Answer, Refusal> {
+    pub(super) fn access_action(&mut self, at: Position, action: AccessAction) -> Result<Answer, Refusal> {
         action.audit().check()?;
         let (access, answer, description) = match self.access.after(&action, self.clock.serial) {
             Ok(applied) => applied,

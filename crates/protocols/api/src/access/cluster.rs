@@ -155,7 +155,8 @@ pub(crate) fn hide_accounts(read_scope: &ReadScope, replica: &Replica, status: &
 /// Removes the tokens of other users, who can be the bots of foreign accounts, and the texts that can name
 /// an account.
 fn hide_in_safeguards(read_scope: &ReadScope, records: &mut v1::SafeguardRecords) {
-    let is_own = |user: &str| matches!(read_scope, ReadScope::Limited(_, caller) if caller.as_str() == user);
+    let is_own =
+        |user: &str| matches!(read_scope, ReadScope::Limited(_, caller, _) if caller.as_str() == user);
     records.tokens.retain(|token| is_own(&token.user));
 
     for job in records.jobs.iter_mut().filter_map(|last| last.job.as_mut()) {
@@ -206,7 +207,10 @@ mod tests {
             ..Default::default()
         };
 
-        hide_in_safeguards(&ReadScope::Limited(Arc::default(), "grid".parse().unwrap()), &mut records);
+        hide_in_safeguards(
+            &ReadScope::Limited(Arc::default(), "grid".parse().unwrap(), Arc::default()),
+            &mut records,
+        );
         assert_eq!((records.tokens, records.silences), (vec![token("grid")], vec![v1::Silence::default()]));
     }
 }

@@ -2,7 +2,7 @@
 //! names no other one.
 
 use access::{Caller, ReadScope};
-use domain::LeasePrefix;
+use domain::{LeasePrefix, Role};
 use futures_util::stream::BoxStream;
 use tonic::{Request, Response, Status};
 use wire::v1::{self, lease_service_server::LeaseService};
@@ -14,7 +14,6 @@ guarded! {
     LeaseService {
         acquire(AcquireRequest) -> AcquireResponse = |guard, request| guard.lease(&request.name);
         renew(RenewRequest) -> RenewResponse = |guard, request| guard.lease(&request.name);
-        release(ReleaseRequest) -> ReleaseResponse = |guard, request| guard.lease(&request.name);
         stand_by(StandByRequest) -> StandByResponse = |guard, request| guard.lease(&request.name);
         read_state(ReadStateRequest) -> ReadStateResponse = |guard, request| guard.lease(&request.name);
         write_state(WriteStateRequest, signs reason) -> WriteStateResponse = |guard, request| guard.lease(&request.name);
@@ -32,15 +31,29 @@ guarded! {
         if read_scope.has_all_leases() {
             return self.service.list(request).await;
         }
-        if let ReadScope::BesideDesk(_) = read_scope {
-            let mut page = self.service.list(request).await?;
-            page.get_mut().leases.retain(|lease| read_scope.has_lease(lease.name.as_bytes()));
-            return Ok(page);
-        }
 
-        // Without a login there are no prefixes, and the list is empty.
-        let prefixes = read_scope.rights().into_iter().flat_map(|rights| &rights.leases);
-        self.list_within(request.into_inner(), disjoint(prefixes)).await
+        let mut page = if let ReadScope::BesideDesk(_) = read_scope {
+            self.service.list(request).await?
+        } else {
+            // Without a login there are no prefixes, and the list is empty.
+            let prefixes = read_scope.rights().into_iter().flat_map(|rights| &rights.leases);
+            self.list_within(request.into_inner(), disjoint(prefixes)).await?
+        };
+        page.get_mut().leases.retain(|lease| read_scope.has_lease(lease.name.as_bytes()));
+        Ok(page)
+    }
+
+    async fn release(&self, mut request: Request<v1::ReleaseRequest>) -> Result<Response<v1::ReleaseResponse>, Status> {
+        self.lease(&request.get_ref().name)?;
+
+        // The audit history is for people. A bot that uses the command line would fill it.
+        if !matches!(self.gate.role(&Caller::current()), Some(Role::Operator | Role::Admin)) {
+            request.get_mut().reason = None;
+        }
+        if request.get_ref().reason.is_some() {
+            request = self.sign(request, |message| &mut message.reason);
+        }
+        self.service.release(request).await
     }
 
     async fn list_elections(&self, request: Request<v1::ListElectionsRequest>) -> Result<Response<v1::ListElectionsResponse>, Status> {

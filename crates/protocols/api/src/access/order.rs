@@ -6,7 +6,7 @@ use domain::access::Subject;
 use domain::orders::OrderId;
 use domain::orders::id::ClientOrderId;
 use domain::orders::reason::{Field, Reason as OrderReason};
-use domain::{AccountId, Serial};
+use domain::{AccountId, LeaseName, Serial};
 use futures_util::StreamExt;
 use futures_util::stream::BoxStream;
 use tonic::{Request, Response, Status};
@@ -66,7 +66,7 @@ guarded! {
 
     async fn report(&self, request: Request<v1::ReportRequest>) -> Result<Response<v1::ReportResponse>, Status> {
         for report in &request.get_ref().reports {
-            self.order(report.which.clone().map(|which| match which {
+            self.reported_order(report.which.clone().map(|which| match which {
                 v1::order_report::Which::OrderId(id) => Which::OrderId(id),
                 v1::order_report::Which::ClientOrderId(id) => Which::ClientOrderId(id),
             }))
@@ -164,6 +164,13 @@ fn hide(refused: Status) -> Status {
     }
 }
 
+/// The names to which a caller needs a right for an order.
+struct Owner {
+    account: AccountId,
+    /// `None` for an order that no bot has asked for.
+    lease: Option<LeaseName>,
+}
+
 impl<S: OrderService> Guarded<S> {
     /// Checks the rights to the accounts and leases of new orders.
     fn new_orders<'a>(&self, orders: impl Iterator<Item = &'a v1::NewOrder>) -> Result<(), Status> {
@@ -180,14 +187,26 @@ impl<S: OrderService> Guarded<S> {
         let Some(which) = which.filter(|_| self.gate.has_limited_accounts(&Caller::current())) else {
             return Ok(());
         };
-        match self.account_of(which).await? {
-            Some(account) => self.check(Subject::Account(&account)).map_err(hide),
+        match self.owner_of(which).await? {
+            Some(owner) => self.check(Subject::Account(&owner.account)).map_err(hide),
             None => Ok(()),
         }
     }
 
-    /// Returns the account of an order, from the state of this node if it has the order.
-    async fn account_of(&self, which: Which) -> Result<Option<AccountId>, Status> {
+    /// Checks the rights to the account and the lease of an order. It needs no fencing token, so that a bot
+    /// that has lost its lease can still report.
+    async fn reported_order(&self, which: Option<Which>) -> Result<(), Status> {
+        let caller = Caller::current();
+        let is_limited = self.gate.has_limited_accounts(&caller) || self.gate.has_limited_leases(&caller);
+        let Some(which) = which.filter(|_| is_limited) else { return Ok(()) };
+        let Some(Owner { account, lease }) = self.owner_of(which).await? else { return Ok(()) };
+
+        self.check(Subject::Account(&account)).map_err(hide)?;
+        lease.map_or(Ok(()), |lease| self.lease(lease.as_str()))
+    }
+
+    /// Returns the owner of an order, from the state of this node if it has the order.
+    async fn owner_of(&self, which: Which) -> Result<Option<Owner>, Status> {
         let local = {
             let state = self.replica.local();
             let order = match &which {
@@ -197,7 +216,10 @@ impl<S: OrderService> Guarded<S> {
                 }
                 Which::Key(_) => None,
             };
-            order.map(|order| order.account().clone())
+            order.map(|order| Owner {
+                account: order.account().clone(),
+                lease: order.intent().map(|intent| intent.lease.clone()),
+            })
         };
         if local.is_some() {
             return Ok(local);
@@ -206,7 +228,9 @@ impl<S: OrderService> Guarded<S> {
         // This node may lag, or the order may be in the history. The service refuses an unknown or malformed
         // id itself.
         match self.service.get(Request::new(v1::GetOrderRequest { which: Some(which) })).await {
-            Ok(found) => Ok(found.into_inner().order.and_then(|order| order.account.parse().ok())),
+            Ok(found) => Ok(found.into_inner().order.and_then(|order| {
+                Some(Owner { account: order.account.parse().ok()?, lease: LeaseName::new(&order.lease) })
+            })),
             Err(refused) if reason_of(&refused) == Some(Reason::UnknownOrder) => Ok(None),
             Err(refused) if reason_of(&refused) == Some(Reason::Invalid) => Ok(None),
             Err(refused) => Err(refused),

@@ -22,7 +22,30 @@ pub(super) fn user(user: Option<v1::User>, faults: &mut RequestErrors) -> Option
         faults.add_error("user.role", "missing; use VIEWER, TRADER, OPERATOR, ADMIN or BACKUP");
     }
     let (leases, accounts) = scope(requested_scope, "user.scope", faults);
+    check_scope_holds(role?, &leases, &accounts, "user.scope", faults);
     Some((name?, Rights { role: role?, leases, accounts }))
+}
+
+/// Adds an error if a role would ignore a scope, because that would not do what its author expects.
+pub(super) fn check_scope_holds(
+    role: Role,
+    leases: &BTreeSet<LeasePrefix>,
+    accounts: &Accounts,
+    field: &str,
+    faults: &mut RequestErrors,
+) {
+    // An admin has all leases and accounts, so naming all of them is no mistake.
+    let names_leases = leases.iter().any(|prefix| role != Role::Admin || !prefix.as_str().is_empty());
+    let names_accounts = match accounts {
+        Accounts::All => role != Role::Admin,
+        Accounts::Named(names) => !names.is_empty(),
+    };
+    if !role.has_scope() && (names_leases || names_accounts) {
+        let why = format!(
+            "the role {role} takes no lease prefix and no account; to limit a program, use the role trader"
+        );
+        faults.add_error(field, why);
+    }
 }
 
 pub(super) fn change(request: &mut v1::ChangeRightsRequest, faults: &mut RequestErrors) -> RightsChange {

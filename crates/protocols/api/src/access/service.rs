@@ -185,6 +185,19 @@ impl AccessService for AccessControl {
         faults.into_result(Reason::Invalid)?;
         let user = name(&request.user)?;
 
+        let (_, present) = self.read(|access| access.users.get(&user).map(|user| user.rights.role)).await?;
+        if let Some(role) = change.role.or(present) {
+            let mut faults = RequestErrors::default();
+            request::check_scope_holds(
+                role,
+                &change.granted_leases,
+                &change.granted_accounts,
+                "granted",
+                &mut faults,
+            );
+            faults.into_result(Reason::Invalid)?;
+        }
+
         let audit = self.audit("user rights", request.reason);
         let action = AccessAction::ChangeRights { user, change, audit };
         let (header, changed) = self.change(&id, action).await?;

@@ -52,7 +52,7 @@ fn only_gateway() -> ReadScope {
     let accounts = domain::Accounts::Named([name("desk")].into());
     let rights = Rights { accounts, ..Rights::new(Role::Viewer) };
     let users = [(name("ann"), User { rights, password: None, added: Serial(1) })].into();
-    ReadScope::Limited(Arc::new(Access { users, ..Access::default() }), name("ann"))
+    ReadScope::Limited(Arc::new(Access { users, ..Access::default() }), name("ann"), Arc::default())
 }
 
 fn seen_by<T>(read_scope: ReadScope, message: T) -> Request<T> {

@@ -1,4 +1,4 @@
-//! The issuers of access tokens, and the records of jobs that the role `backup` can write.
+//! Scopes, the issuers of access tokens, and the records of jobs that the role `backup` can write.
 
 use std::sync::Arc;
 
@@ -11,6 +11,7 @@ use testing::node::WALL_MS;
 use tonic::{Request, Status};
 use wire::v1::access_service_server::AccessService;
 use wire::v1::cluster_service_server::ClusterService;
+use wire::v1::order_service_server::OrderService;
 use wire::v1::{self, JobKind, UserRole};
 
 use crate::fixture::Fixture;
@@ -137,5 +138,62 @@ async fn silence_of_code_needs_all_accounts() {
     ] {
         let answer = logged_in(user).scope(cluster.set_silence(Request::new(request.clone()))).await;
         assert_eq!(answer.map(drop).map_err(|refused| reason_of(&refused)), expected, "{user}: {request:?}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn scope_that_would_be_dropped_is_refused() {
+    let fixture = Fixture::new().await;
+    let prefix = v1::AccessScope { lease_prefixes: vec!["billing/".into()], ..Default::default() };
+    let account = v1::AccessScope { accounts: vec!["main".into()], ..Default::default() };
+
+    for role in [UserRole::Client, UserRole::Backup, UserRole::Admin] {
+        let user = role.as_str_name().to_lowercase();
+        add(&fixture, &user, role).await.unwrap();
+
+        for scope in [Some(prefix.clone()), Some(account.clone())] {
+            let new = v1::User {
+                name: "new".into(),
+                role: role.into(),
+                scope: scope.clone(),
+                ..Default::default()
+            };
+            let add = v1::AddUserRequest { user: Some(new), ..Default::default() };
+            let grant = v1::ChangeRightsRequest { user: user.clone(), granted: scope, ..Default::default() };
+
+            let added = service(&fixture).add_user(Request::new(add)).await.map(drop);
+            let granted = service(&fixture).change_rights(Request::new(grant)).await.map(drop);
+            for refused in [added, granted] {
+                assert!(refused.unwrap_err().message().contains("takes no lease prefix"), "{role:?}");
+            }
+        }
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn report_needs_the_lease_of_its_order() {
+    let fixture = Fixture::new().await;
+    let order = fixture.authorized("k1").await;
+    for (user, prefix) in [("own", order.lease.as_str()), ("neighbor", "another")] {
+        let scope =
+            v1::AccessScope { lease_prefixes: vec![prefix.into()], all_accounts: true, ..Default::default() };
+        let user = v1::User {
+            name: user.into(),
+            role: UserRole::Trader.into(),
+            scope: Some(scope),
+            ..Default::default()
+        };
+        let request = v1::AddUserRequest { user: Some(user), ..Default::default() };
+        service(&fixture).add_user(Request::new(request)).await.unwrap();
+    }
+
+    let gate = Gate::from(Access { enforced: true, ..users(&fixture) });
+    let orders = Guarded::new(fixture.orders.clone(), gate, fixture.replica.clone());
+    for (user, expected) in [("neighbor", Err(Some(Reason::AccessDenied))), ("own", Ok(()))] {
+        let which = Some(v1::order_report::Which::OrderId(order.order_id));
+        let reports = vec![v1::OrderReport { which, acknowledged: true, ..Default::default() }];
+        let request = Request::new(v1::ReportRequest { reports, ..Default::default() });
+        let reported = logged_in(user).scope(orders.report(request)).await;
+        assert_eq!(reported.map(drop).map_err(|refused| reason_of(&refused)), expected, "{user}");
     }
 }

@@ -104,7 +104,8 @@ impl LeaseWork {
     async fn release(&mut self) -> Result<(), Status> {
         let (name, holder) = (self.name.clone(), self.holder.clone());
         let token = std::mem::take(&mut self.token);
-        let request = v1::ReleaseRequest { name, holder, token, request_id: request_id(), failed: false };
+        let request =
+            v1::ReleaseRequest { name, holder, token, request_id: request_id(), ..Default::default() };
         self.leases.release(request).await.map(drop)
     }
 }

@@ -189,7 +189,7 @@ async fn renew(client: &Client, name: &str, token: u64) -> Result<(), Failure> {
 /// Releases the lease. If that fails, it expires.
 async fn release(client: &Client, name: &str, token: u64) {
     let (name, holder) = (name.to_owned(), holder());
-    let request = v1::ReleaseRequest { name, holder, token, request_id: request_id(), failed: false };
+    let request = v1::ReleaseRequest { name, holder, token, request_id: request_id(), ..Default::default() };
     let _ = client.call(|c| async { Client::leases(c).release(request.clone()).await }).await;
 }
 

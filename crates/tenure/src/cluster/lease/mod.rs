@@ -66,6 +66,9 @@ pub enum Lease {
         /// Fencing token that `acquire` returned.
         #[arg(long)]
         token: u64,
+        /// Reason, kept in the audit history if you are an operator or an admin.
+        #[arg(long, default_value = "")]
+        reason: String,
     },
     /// Show one lease.
     Get {
@@ -161,13 +164,14 @@ pub async fn run(client: &Client, lease: Lease, format: Format) -> Result<()> {
                 client.call_repeatable(|c| async { Client::leases(c).renew(request.clone()).await }).await?;
             Ok(print(format, &view(response.lease.unwrap_or_default()))?)
         }
-        Lease::Release { name, holder, token } => {
+        Lease::Release { name, holder, token, reason } => {
             let request = v1::ReleaseRequest {
                 name: name.clone(),
                 holder,
                 token,
                 request_id: request_id(),
                 failed: false,
+                reason: Some(crate::command::reason(crate::args::Why { reason, yes: true })),
             };
             client.call_repeatable(|c| async { Client::leases(c).release(request.clone()).await }).await?;
             let free = v1::Lease { name, ..v1::Lease::default() };

@@ -54,7 +54,7 @@ impl Protocol for Leases {
                 })
             }
             Call::Release { holder, token } => {
-                let request = v1::ReleaseRequest { name, holder, token, request_id, failed: false };
+                let request = v1::ReleaseRequest { name, holder, token, request_id, ..Default::default() };
                 client.release(request).await.map(|response| (Reply::Released, response.into_inner().header))
             }
             // `Call::Inspect`, the only other call of these clients.

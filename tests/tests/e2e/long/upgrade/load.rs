@@ -221,7 +221,13 @@ impl Client for Leases {
         client.renew(grpc::renew(&name, "load", token)).await?;
         let request_id = grpc::request_id();
         client
-            .release(v1::ReleaseRequest { name, holder: "load".into(), token, request_id, failed: false })
+            .release(v1::ReleaseRequest {
+                name,
+                holder: "load".into(),
+                token,
+                request_id,
+                ..Default::default()
+            })
             .await?;
         Ok(())
     }

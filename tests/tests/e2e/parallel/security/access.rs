@@ -72,10 +72,11 @@ pub(crate) async fn add_roles(cluster: &Cluster) -> Result<Vec<String>> {
     add_roles_with(cluster, &["--lease-prefix", "desk/", "--account", "main"]).await
 }
 
-/// Adds a user for each role, all with this scope.
+/// Adds a user for each role, all but the admin with this scope.
 pub(crate) async fn add_roles_with(cluster: &Cluster, scope: &[&str]) -> Result<Vec<String>> {
     let mut tokens = Vec::new();
     for role in ROLES {
+        let scope = if role == "admin" { &[] } else { scope };
         json_as(cluster, "", &[&["user", "add", role, "--role", role], scope].concat()).await?;
         let issued = json_as(cluster, "", &["token", "issue", role]).await?;
         tokens.push(issued["token"].as_str().context("the token")?.to_owned());
@@ -140,7 +141,7 @@ fn least_role(allowed: &[&'static str]) -> String {
 }
 
 /// Returns the HTTP method and the path of every route, from the source text of the router.
-fn routes() -> Vec<(&'static str, &'static str)> {
+pub(super) fn routes() -> Vec<(&'static str, &'static str)> {
     let routes = ROUTER.split(".route(\"").skip(1).flat_map(|route| {
         let (path, rest) = route.split_once('"').unwrap_or_default();
         let handlers = rest.split("))").next().unwrap_or_default();

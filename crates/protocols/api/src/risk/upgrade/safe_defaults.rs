@@ -1,10 +1,10 @@
 //! The effects of the feature level that makes a desk safe without a setting.
 
-use domain::State;
 use domain::orders::report::Weight;
 use domain::trading::account::{Account, AccountMode};
 use domain::trading::strategy::{MANUAL, Strategy};
 use domain::trading::{Holder, Market, PositionKey, Total};
+use domain::{LeasePrefix, State};
 
 use crate::account::position::options;
 use crate::risk::{first_of, shorts};
@@ -24,10 +24,22 @@ pub(super) fn effects(state: &State) -> Vec<String> {
     let for_every_desk = [
         "after a restore or a recovery, an unknown idempotency key from before it is refused",
         "an account whose symbols name an asset otherwise than its exchange takes only exits",
+        "the counter of an election can no longer be lowered, deleted or given an expiry",
     ];
+    let users = state.leases_by_partial_names().into_iter().map(|(user, leases)| {
+        let leases = Vec::from_iter(leases.iter().map(LeasePrefix::as_str)).join(", ");
+        format!("user {user} gets these leases by name, which a part of their names has covered: {leases}")
+    });
     let steps =
         shorts.into_iter().chain(sales).chain(configuration.strategies().filter_map(dead_man_switch_by_hand));
-    for_every_desk.map(String::from).into_iter().chain(changes).chain(strategies).chain(steps).collect()
+    for_every_desk
+        .map(String::from)
+        .into_iter()
+        .chain(changes)
+        .chain(strategies)
+        .chain(users)
+        .chain(steps)
+        .collect()
 }
 
 /// Describes all that changes for one strategy; `None` if nothing does.
