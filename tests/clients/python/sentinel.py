@@ -45,7 +45,7 @@ def look(sentinel, ports):
     assert sentinel.sentinels[0].sentinel_slaves(NAME) == []
     # redis-py's own method does not recognize the answer of Redis as success.
     said = sentinel.sentinels[0].execute_command("SENTINEL", "CKQUORUM", NAME)
-    assert said.startswith(b"OK 2 usable Sentinels."), said
+    assert said.startswith(b"OK 3 usable Sentinels."), said
     try:
         sentinel.discover_master("nobody")
     except redis.sentinel.MasterNotFoundError:

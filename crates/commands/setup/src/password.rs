@@ -33,7 +33,14 @@ pub(crate) fn run(Password { directory, finish }: &Password) -> Result<Report> {
 
     let note = if *finish { withdraw_old(&folder)? } else { add_new(&folder)? };
 
-    let mut next = folder.install_commands_of_all()?;
+    let mut next = Vec::new();
+    if *finish {
+        let cluster = folder.cluster();
+        next.push(format!(
+            "tenure --context {cluster} status   # names the clients that the next steps disconnect"
+        ));
+    }
+    next.extend(folder.install_commands_of_all()?);
     next.push(format!("tenure --context {} check health", folder.cluster()));
     if !finish {
         let directory = shell::path(folder.directory());

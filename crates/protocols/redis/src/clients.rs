@@ -16,6 +16,7 @@ use tokio::sync::Notify;
 use crate::blocking::Blocked;
 use crate::codec::Protocol;
 use crate::command::Table;
+use crate::passwords::Mark;
 use crate::pubsub::Family;
 use crate::pubsub::mailbox::Mailbox;
 use crate::pubsub::subscriptions::Subscriptions;
@@ -36,7 +37,9 @@ pub(crate) struct Client {
     pub(crate) labels: Mutex<Labels>,
     /// User as whom the client is logged in; `None` for the default user.
     pub(crate) login: Mutex<Option<Login>>,
-    /// Notified when `CLIENT KILL` ends this connection.
+    /// The password of the listener with which it has logged in, if any.
+    pub(crate) password: Mutex<Option<Mark>>,
+    /// Notified when `CLIENT KILL` or the withdrawal of its password ends this connection.
     pub(crate) killed: Notify,
     pub(crate) mailbox: Mailbox,
     pub(crate) blocked: Blocked,
@@ -132,6 +135,7 @@ impl Clients {
             protocol: AtomicU8::new(2),
             labels: Mutex::default(),
             login: Mutex::default(),
+            password: Mutex::default(),
             killed: Notify::new(),
             mailbox: Mailbox::default(),
             blocked: Blocked::default(),

@@ -76,7 +76,7 @@ pub use error::{Error, Failure, Severity};
 pub use group::{Addresses, Group, GroupStatus, StateReader};
 pub use metrics::{CommandCount, Metrics, Outcome};
 pub use node::WallClock;
-pub use options::{Options, Purpose};
+pub use options::{Options, Purpose, SilentMembers};
 pub use passwords::Passwords;
 pub use plan::{VIRTUAL_PREFIX, View};
 pub use pubsub::notify::knows_events;

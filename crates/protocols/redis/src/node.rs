@@ -55,19 +55,21 @@ pub(crate) struct Node {
     pub(crate) process: Arc<dyn Fn() -> Option<ProcessUsage> + Send + Sync>,
     pub(crate) redlock: Redlock,
     group_status: Box<dyn Fn() -> GroupStatus + Send + Sync>,
+    is_cut_off: Box<dyn Fn() -> bool + Send + Sync>,
     scripts_flushed: Box<dyn Fn() -> Serial + Send + Sync>,
 }
 
 /// Queries to the Raft group that answer without waiting.
 pub(crate) struct GroupQueries {
     pub(crate) group_status: Box<dyn Fn() -> GroupStatus + Send + Sync>,
+    pub(crate) is_cut_off: Box<dyn Fn() -> bool + Send + Sync>,
     pub(crate) listen: Listen,
     pub(crate) scripts_flushed: Box<dyn Fn() -> Serial + Send + Sync>,
 }
 
 impl Node {
     pub(crate) fn new(options: Options, environment: &Environment, queries: GroupQueries) -> Self {
-        let GroupQueries { group_status, listen, scripts_flushed } = queries;
+        let GroupQueries { group_status, is_cut_off, listen, scripts_flushed } = queries;
         let commands = match options.purpose {
             Purpose::Keys => command::COMMANDS,
             Purpose::Sentinel { .. } => sentinel::COMMANDS,
@@ -97,6 +99,7 @@ impl Node {
             process: process.clone(),
             redlock: Redlock::default(),
             group_status,
+            is_cut_off,
             scripts_flushed,
         }
     }
@@ -104,6 +107,11 @@ impl Node {
     /// Returns this node's local view of the group, without a quorum round.
     pub(crate) fn group_status(&self) -> GroupStatus {
         (self.group_status)()
+    }
+
+    /// Whether this is the listener for keys, and its node is cut off. A Sentinel still answers then.
+    pub(crate) fn refuses_keys(&self) -> bool {
+        self.options.purpose == Purpose::Keys && (self.is_cut_off)()
     }
 
     /// Counts a reply to a client. `place` is the index of the command in the table; `None` if it is unknown

@@ -3,8 +3,13 @@
 //! The crate `node` sets them when a node starts, once for each listener. An invalid config file has been
 //! refused before.
 
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
 use access::Gate;
 use client_memory::Budget;
+use domain::NodeId;
+use parking_lot::RwLock;
 
 use crate::{Passwords, limits};
 
@@ -18,6 +23,20 @@ pub enum Purpose {
     Sentinel { master: String },
 }
 
+/// The members that have not answered this node lately. Clones share the list, so that the node can update it.
+#[derive(Clone, Debug, Default)]
+pub struct SilentMembers(Arc<RwLock<BTreeSet<NodeId>>>);
+
+impl SilentMembers {
+    pub fn replace(&self, members: BTreeSet<NodeId>) {
+        *self.0.write() = members;
+    }
+
+    pub(crate) fn contains(&self, member: NodeId) -> bool {
+        self.0.read().contains(&member)
+    }
+}
+
 #[derive(Clone, Debug)]
 pub struct Options {
     pub purpose: Purpose,
@@ -25,6 +44,10 @@ pub struct Options {
     pub passwords: Passwords,
     /// Users and their rights, of this node's cluster. A Sentinel has none.
     pub gate: Gate,
+    /// Users who can log in without getting rights, for a Sentinel. `None` stands for those of `gate`.
+    pub logins: Option<Gate>,
+    /// Members that a Sentinel reports as down.
+    pub silent_members: SilentMembers,
     /// The node's memory for the clients of all its ports.
     pub client_memory: Budget,
     /// Enables `FLUSHALL` and `FLUSHDB`. Keep it off in a deployment: one typing error would release every
@@ -55,6 +78,8 @@ impl Default for Options {
             purpose: Purpose::Keys,
             passwords: Passwords::default(),
             gate: Gate::default(),
+            logins: None,
+            silent_members: SilentMembers::default(),
             client_memory: Budget::default(),
             allow_flush: false,
             notify_keyspace_events: String::new(),

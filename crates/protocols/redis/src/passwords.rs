@@ -3,6 +3,7 @@
 use std::fmt;
 use std::sync::Arc;
 
+use domain::TokenHash;
 use parking_lot::RwLock;
 
 /// Clones share the passwords, so a node can replace those of a running listener.
@@ -10,7 +11,7 @@ use parking_lot::RwLock;
 pub struct Passwords(Arc<RwLock<Vec<String>>>);
 
 impl Passwords {
-    /// Without any, clients need no password.
+    /// The current password comes first. Without any, clients need no password.
     pub fn new(valid: Vec<String>) -> Self {
         Self(Arc::new(RwLock::new(valid)))
     }
@@ -40,9 +41,40 @@ impl Passwords {
         u16::from_be_bytes([high, low])
     }
 
-    pub(crate) fn accept(&self, password: &[u8]) -> bool {
-        self.0.read().iter().any(|valid| equal_in_constant_time(valid.as_bytes(), password))
+    /// Returns the mark of the password if it is valid.
+    pub(crate) fn accept(&self, password: &[u8]) -> Option<Mark> {
+        let valid = self.0.read();
+        valid
+            .iter()
+            .find(|valid| equal_in_constant_time(valid.as_bytes(), password))
+            .map(|valid| Mark::of(valid))
     }
+
+    pub(crate) fn standing_of(&self, mark: Mark) -> Standing {
+        match self.0.read().iter().position(|valid| Mark::of(valid) == mark) {
+            Some(0) => Standing::Current,
+            Some(_) => Standing::Old,
+            None => Standing::Withdrawn,
+        }
+    }
+}
+
+/// Tells with which password a connection has logged in, without keeping that password.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Mark(TokenHash);
+
+impl Mark {
+    fn of(password: &str) -> Self {
+        Self(access::token::hash_of(password))
+    }
+}
+
+/// The place of a password in a rotation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Standing {
+    Current,
+    Old,
+    Withdrawn,
 }
 
 impl fmt::Debug for Passwords {
@@ -68,7 +100,7 @@ mod tests {
     fn rotation_reaches_every_clone() {
         let of_node = Passwords::new(texts(&["old"]));
         let of_listener = of_node.clone();
-        let accepted = || [b"old", b"new"].map(|password| of_listener.accept(password));
+        let accepted = || [b"old", b"new"].map(|password| of_listener.accept(password).is_some());
         assert_eq!(accepted(), [true, false]);
 
         of_node.replace(texts(&["new", "old"]));

@@ -122,6 +122,7 @@ impl Session {
     pub(crate) fn log_in(&mut self, login: Option<Login>) {
         self.authenticated = true;
         self.client.login.lock().clone_from(&login);
+        *self.client.password.lock() = None;
         self.login = login;
     }
 

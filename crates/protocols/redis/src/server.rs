@@ -9,7 +9,7 @@
 mod tests;
 
 use std::io;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,13 +20,14 @@ use futures_util::{Stream, StreamExt};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::sync::watch;
 
-use crate::clients::Entered;
+use crate::clients::{Client, Entered};
 use crate::connection::Connection;
 use crate::error::Error;
 use crate::group::Group;
 use crate::metrics::{Count, Metrics};
 use crate::node::{GroupQueries, Node, WallClock};
 use crate::options::{Options, Purpose};
+use crate::passwords::Standing;
 use crate::pubsub::Family;
 use crate::pubsub::counting::counts;
 use crate::pubsub::hub::Listen;
@@ -99,8 +100,10 @@ impl<G: Group> Server<G> {
             Purpose::Sentinel { .. } => Box::new(|_| 0),
         };
         let scripts_group = group.clone();
+        let cut_off_group = group.clone();
         let queries = GroupQueries {
             group_status: Box::new(move || status_group.group_status()),
+            is_cut_off: Box::new(move || cut_off_group.is_cut_off()),
             listen,
             scripts_flushed: Box::new(move || scripts_group.scripts_flushed()),
         };
@@ -129,6 +132,28 @@ impl<G: Group> Server<G> {
 
     pub fn metrics(&self) -> Arc<Metrics> {
         self.node.metrics.clone()
+    }
+
+    /// Returns the addresses of the clients that are logged in with the old password of a rotation.
+    pub fn clients_of_old_password(&self) -> Vec<IpAddr> {
+        self.clients_whose_password_is(Standing::Old).iter().map(|client| client.address.ip()).collect()
+    }
+
+    /// Ends the connections that have logged in with a password that is valid no more.
+    pub fn end_withdrawn_logins(&self) {
+        for client in self.clients_whose_password_is(Standing::Withdrawn) {
+            tracing::warn!(client = %client.address, "ending a connection, because its password is withdrawn");
+            client.killed.notify_one();
+        }
+    }
+
+    fn clients_whose_password_is(&self, wanted: Standing) -> Vec<Arc<Client>> {
+        let passwords = &self.node.options.passwords;
+        let mut clients = self.node.clients.all();
+        clients.retain(|client| {
+            client.password.lock().is_some_and(|mark| passwords.standing_of(mark) == wanted)
+        });
+        clients
     }
 
     /// Serves the connections of `incoming` until it ends or [`drain`](Self::drain) is called, and delivers

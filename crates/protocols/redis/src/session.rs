@@ -119,6 +119,7 @@ impl Session {
     pub(crate) fn reset(&mut self, node: &Node) {
         *self.client.labels.lock() = Labels::default();
         *self.client.login.lock() = None;
+        *self.client.password.lock() = None;
         let certificate = self.certificate.take();
         *self = Self::new(self.client.clone(), node);
         if let Some(login) = certificate {

@@ -247,7 +247,7 @@ impl Group for Model {
     }
 
     fn is_cut_off(&self) -> bool {
-        false
+        self.0.lock().failure == Some(Failure::OutOfService)
     }
 
     fn applied(&self) -> BoxStream<'static, ()> {
@@ -333,8 +333,10 @@ impl Bench {
         };
         let listening = model.clone();
         let flushing = model.clone();
+        let cut_off = model.clone();
         let queries = GroupQueries {
             group_status: Box::new(move || group_status.group_status()),
+            is_cut_off: Box::new(move || cut_off.is_cut_off()),
             listen: Box::new(move |interest| listening.listen(interest)),
             scripts_flushed: Box::new(move || flushing.scripts_flushed()),
         };

@@ -3,13 +3,15 @@
 //! A diagnosis needs that for a member that does not answer it: one that is down between two crashes, or
 //! whose API address in the member list is wrong.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
 use consensus::{PeerStatus, Replica};
 use diagnosis::repetition::recent_crashes;
+use domain::NodeId;
 use parking_lot::Mutex;
+use redis::SilentMembers;
 use wire::v1;
 
 /// Pause between two requests to each member. A node that runs for this long between its crashes is heard
@@ -18,7 +20,11 @@ const ASK_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The last report of each member, by its id.
 #[derive(Clone, Default)]
-pub(crate) struct PeerReports(Arc<Mutex<BTreeMap<u64, v1::MemberReport>>>);
+pub(crate) struct PeerReports {
+    reports: Arc<Mutex<BTreeMap<u64, v1::MemberReport>>>,
+    /// The members that have not answered the last request, for the Sentinel.
+    pub silent: SilentMembers,
+}
 
 impl PeerReports {
     /// Keeps asking the other members. Call it on the runtime that Raft runs on: a connection to a peer stays
@@ -31,7 +37,7 @@ impl PeerReports {
 
     /// Returns the reports, with the crashes that still count.
     pub(crate) fn list(&self, now_ms: i64) -> Vec<v1::MemberReport> {
-        let mut reports = Vec::from_iter(self.0.lock().values().cloned());
+        let mut reports = Vec::from_iter(self.reports.lock().values().cloned());
         for report in &mut reports {
             report.crashes_unix_ms = recent_crashes(&report.crashes_unix_ms, now_ms);
         }
@@ -51,14 +57,23 @@ impl PeerReports {
     fn record(&self, answers: Vec<PeerStatus>, replica: &Replica) {
         let members = replica.members();
 
-        let mut reports = self.0.lock();
+        let mut reports = self.reports.lock();
+        let mut silent = BTreeSet::from_iter(members.iter().map(|member| member.id));
         for answer in answers {
-            if let PeerStatus::Whole(status) = answer
-                && let Some(v1::NodeStatus { member: Some(member), crashes_unix_ms, .. }) = status.node
-            {
-                reports.insert(member.id, v1::MemberReport { member: Some(member), crashes_unix_ms });
+            match answer {
+                PeerStatus::Whole(status) => {
+                    let Some(v1::NodeStatus { member: Some(member), crashes_unix_ms, .. }) = status.node
+                    else {
+                        continue;
+                    };
+                    silent.remove(&NodeId(member.id));
+                    reports.insert(member.id, v1::MemberReport { member: Some(member), crashes_unix_ms });
+                }
+                PeerStatus::Older(member, _) => _ = silent.remove(&member.id),
             }
         }
+
+        self.silent.replace(silent);
         reports.retain(|id, _| members.iter().any(|member| member.id.0 == *id));
     }
 }

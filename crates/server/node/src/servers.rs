@@ -117,6 +117,8 @@ impl Servers {
         let client_memory = Budget::of_node(memory_limit::of_node(config));
         let [for_redis, for_sentinel] =
             redis_options(config, passwords.clone(), limits, gate.clone(), &client_memory);
+        let for_sentinel =
+            redis::Options { silent_members: health.peer_reports.silent.clone(), ..for_sentinel };
         let runtime = &listeners.redis_runtime;
         let redis_clients = incoming(Listener::Redis, listeners.redis);
         let (redis, redis_served) = serve_redis(for_redis, redis_clients, &replica, runtime);
@@ -136,7 +138,8 @@ impl Servers {
             inspector: Inspector::new(config.name(), exchanges.clone(), Some(replica.clone())),
             security: security.clone(),
             health,
-            redis: redis.metrics(),
+            redis: redis.clone(),
+            sentinel: sentinel.clone(),
             gate: gate.clone(),
             passwords: passwords.clone(),
             is_set_up: config.access.is_from_set_up(),
@@ -232,7 +235,10 @@ impl Servers {
             }
             exchanges.reload(&reloaded)
         };
-        let new_keys = spawn_blocking(read_files).await??;
+        let new_keys = spawn_blocking(read_files).await?;
+        self.redis.end_withdrawn_logins();
+        self.sentinel.end_withdrawn_logins();
+        let new_keys = new_keys?;
 
         self.controller.add_accounts(self.exchanges.accounts());
         self.api_keys.offer(new_keys);
@@ -305,7 +311,7 @@ fn redis_options(
     let run_id = format!("{:040x}", rand::random::<u128>());
     let keys = redis::Options {
         passwords: passwords.redis,
-        gate,
+        gate: gate.clone(),
         client_memory: client_memory.clone(),
         allow_flush: config.redis.allow_flush,
         connections_max: limits.of(Listener::Redis),
@@ -317,6 +323,7 @@ fn redis_options(
     let sentinel = redis::Options {
         purpose: redis::Purpose::Sentinel { master: config.sentinel.master.clone() },
         passwords: passwords.sentinel,
+        logins: Some(gate),
         client_memory: client_memory.clone(),
         connections_max: limits.of(Listener::Sentinel),
         port: port(config, Listener::Sentinel),

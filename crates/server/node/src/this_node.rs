@@ -54,7 +54,7 @@ pub(crate) struct Health {
 impl LocalNode for ThisNode {
     fn facts(&self) -> LocalFacts {
         let now_ms = host::wall_ms();
-        let refused_writes = refused_writes_note(&self.redis.refused_writes.recent(now_ms));
+        let refused_writes = refused_writes_note(&self.redis.metrics().refused_writes.recent(now_ms));
         let restart = restart_note(&self.exchanges.pending_edits());
         LocalFacts {
             exchange_clocks: self.controller.clock_differences(now_ms),

@@ -100,7 +100,7 @@ fn authenticate(
     password: &[u8],
 ) -> Result<Option<Verification>, Error> {
     let node = call.node;
-    let gate = &node.options.gate;
+    let gate = node.options.logins.as_ref().unwrap_or(&node.options.gate);
     let of_node = &node.options.passwords;
     let is_default = user.is_none_or(|user| user == DEFAULT_USER.as_bytes());
     let name = user.map_or(DEFAULT_USER.into(), String::from_utf8_lossy);
@@ -108,9 +108,10 @@ fn authenticate(
     // A client may read the same file as the node, and keep its byte order mark.
     let unmarked = text::file::without_mark(password);
     // The password in the config file comes first, so that a node can always be reached with it.
-    if is_default && of_node.accept(unmarked) {
+    if is_default && let Some(mark) = of_node.accept(unmarked) {
         let login = DEFAULT_USER.parse().map(|user| Login { user, proof: Proof::NodePassword });
         call.session.log_in(login.ok());
+        *call.session.client.password.lock() = Some(mark);
         return Ok(None);
     }
 
@@ -176,6 +177,11 @@ pub(crate) fn ping(call: &mut Call<'_>) -> Result<Plan, Error> {
         // As in Redis, a RESP2 subscriber gets an array like a message, with `pong` as its type.
         let message = call.arguments.take().unwrap_or_default();
         return Ok(Plan::Local(Reply::Array(vec![Reply::text("pong"), Reply::bulk(&message)])));
+    }
+
+    // Load balancers probe with it. Redis answers it with `LOADING` too, while it serves no key.
+    if call.node.refuses_keys() {
+        return Err(Error::NoLeader);
     }
 
     Ok(Plan::Local(match call.arguments.len() {

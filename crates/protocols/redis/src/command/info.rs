@@ -54,7 +54,7 @@ pub(crate) fn info(call: &mut Call<'_>) -> Result<Plan, Error> {
     }
 
     // Without a leader a quorum round would only wait, so the reply comes at once, with `loading:1`.
-    if facts.group_status.leader.is_none() {
+    if facts.group_status.leader.is_none() || facts.refuses_keys {
         return Ok(Plan::Local(facts.reply(&sections, None)));
     }
     Ok(Plan::Read(Box::new(move |view| facts.reply(&sections, view.ok()))))
@@ -79,6 +79,7 @@ fn select(sections: &[&'static str], wanted: &[String]) -> Vec<&'static str> {
 /// Facts that this node knows without a quorum round.
 struct LocalFacts {
     group_status: GroupStatus,
+    refuses_keys: bool,
     mode: &'static str,
     /// The reported master; only on a Sentinel.
     monitored: Option<Monitored>,
@@ -106,6 +107,7 @@ impl LocalFacts {
         let needs_process = sections.contains(&"memory") || sections.contains(&"cpu");
         Self {
             group_status: node.group_status(),
+            refuses_keys: node.refuses_keys(),
             mode: node.options.purpose.mode(),
             monitored: Monitored::of(node),
             port: node.options.port,
@@ -153,7 +155,8 @@ impl LocalFacts {
             "replication" => lines(
                 "Replication",
                 &[
-                    ("role", "master".into()),
+                    // A load balancer sends clients to each node that calls itself a master.
+                    ("role", if self.refuses_keys { "unknown" } else { "master" }.into()),
                     ("connected_slaves", "0".into()),
                     ("master_failover_state", "no-failover".into()),
                     ("master_replid", self.run_id.clone()),

@@ -8,7 +8,10 @@ use crate::{Error, Reply};
 
 /// Reports a master on every node, because every node accepts writes. `INFO` and `LEASE.LEADER` report the
 /// leader.
-pub(super) fn role(_: &mut Call<'_>) -> Result<Plan, Error> {
+pub(super) fn role(call: &mut Call<'_>) -> Result<Plan, Error> {
+    if call.node.refuses_keys() {
+        return Err(Error::NoLeader);
+    }
     Ok(Plan::Local(Reply::Array(vec![Reply::text("master"), Reply::Integer(0), Reply::Array(vec![])])))
 }
 

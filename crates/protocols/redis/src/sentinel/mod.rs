@@ -75,6 +75,15 @@ mod tests {
     }
 
     #[test]
+    fn silent_member_is_down_and_not_usable() {
+        let options = options();
+        options.silent_members.replace([domain::NodeId(3)].into());
+        let mut bench = Bench::new(options);
+        assert_eq!(bench.say("SENTINEL SENTINELS mymaster").matches("s_down,sentinel").count(), 1);
+        assert!(bench.say("SENTINEL CKQUORUM mymaster").starts_with("+OK 2 usable"));
+    }
+
+    #[test]
     fn unknown_sentinel_address_uses_redis_host() {
         let mut bench = Bench::new(options());
         bench.model.forget_sentinels();

@@ -95,7 +95,9 @@ fn sentinels(call: &mut Call<'_>) -> Result<Plan, Error> {
     let describe = |(node, address)| {
         let id = monitored.id(node);
         // As in Redis, the name of a Sentinel is its run id.
-        let mut fields = instance(&id, &address, &id, "sentinel");
+        let flags =
+            if call.node.options.silent_members.contains(node) { "s_down,sentinel" } else { "sentinel" };
+        let mut fields = instance(&id, &address, &id, flags);
         fields.extend([
             field("last-hello-message", 0),
             field("voted-leader", monitored.id(monitored.node())),
@@ -148,10 +150,14 @@ fn field(name: &'static str, value: impl ToString) -> (Reply, Reply) {
     (Reply::text(name), Reply::text(value.to_string()))
 }
 
-/// Checks with a quorum round. Redis reports how many Sentinels answered; here that is the size of a
-/// majority, which certainly did.
+/// Checks with a quorum round, and counts the Sentinels that are not down.
 fn ckquorum(call: &mut Call<'_>) -> Result<Plan, Error> {
-    let usable = take_master(call)?.quorum();
+    let monitored = take_master(call)?;
+    let is_silent = |(node, _): &(_, Address)| call.node.options.silent_members.contains(*node);
+    let silent = monitored.others().into_iter().filter(is_silent).count();
+
+    // The list can be some seconds old, but the round proves a majority.
+    let usable = (monitored.sentinels() - silent).max(monitored.quorum());
     Ok(Plan::Read(Box::new(move |view| match view {
         Ok(_) => Reply::Simple(
             format!("OK {usable} usable Sentinels. Quorum and failover authorization can be reached").into(),

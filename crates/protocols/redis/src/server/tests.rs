@@ -273,6 +273,38 @@ async fn unauthenticated_client_has_lower_limits() {
 }
 
 #[tokio::test]
+async fn withdrawal_ends_connections_of_old_password() {
+    let passwords = crate::Passwords::new(vec!["new".into(), "old".into()]);
+    let host = Host::new(Options { passwords: passwords.clone(), ..Options::default() });
+    let [mut current, mut forgotten, mut changed] = [(); 3].map(|()| host.connect());
+    for (client, logins) in [(&mut current, "new"), (&mut forgotten, "old"), (&mut changed, "old new")] {
+        for password in logins.split(' ') {
+            client.write_all(format!("AUTH {password}\r\n").as_bytes()).await.unwrap();
+            expect(client, "+OK\r\n").await;
+        }
+    }
+    assert_eq!(host.server.clients_of_old_password().len(), 1);
+
+    passwords.replace(vec!["new".into()]);
+    host.server.end_withdrawn_logins();
+    expect_end(&mut forgotten).await;
+    for client in [&mut current, &mut changed] {
+        client.write_all(b"PING\r\n").await.unwrap();
+        expect(client, "+PONG\r\n").await;
+    }
+}
+
+#[test]
+fn node_that_is_cut_off_fails_every_probe() {
+    let mut bench = crate::testing::Bench::new(Options::default());
+    assert!(bench.say("INFO replication").contains("role:master"));
+
+    bench.model.fail(Some(Failure::OutOfService));
+    assert!(bench.say("PING").starts_with("-LOADING") && bench.say("ROLE").starts_with("-LOADING"));
+    assert!(bench.say("INFO replication").contains("role:unknown"));
+}
+
+#[tokio::test]
 async fn connection_fails_above_client_limit() {
     let host = Host::new(Options { connections_max: 1, ..Options::default() });
     let mut first = host.connect();
