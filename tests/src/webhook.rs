@@ -62,7 +62,7 @@ impl Webhook {
         let (port, file) = (self.port, self.file(name));
         let url =
             format!("http://127.0.0.1:{port}/{name}/{TOKEN}/sendMessage?chat_id=1&routing_key={TOKEN}\n");
-        std::fs::write(&file, url)?;
+        crate::node::write_secret(&file, &url)?;
         Ok(format!("[notify.{name}]\nkind = \"{kind}\"\nurl = {{ file = {file:?} }}\n"))
     }
 

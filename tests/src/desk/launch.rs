@@ -76,7 +76,7 @@ async fn api_keys(setup: &Setup, directory: &Path, exchange: &Exchange) -> Resul
         settings += &format!("[accounts.{name}]\nvenue = {:?}\n", setup.venue);
         for part in ["api_key", "secret"] {
             let file = directory.join(format!("{part}.{name}"));
-            std::fs::write(&file, account[part].as_str().context("the account has no key")?)?;
+            crate::node::write_secret(&file, account[part].as_str().context("the account has no key")?)?;
             settings += &format!("{part} = {{ file = {file:?} }}\n");
         }
     }

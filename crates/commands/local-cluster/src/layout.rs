@@ -1,6 +1,8 @@
 //! [`Layout`]: the files of a local cluster, and the command lines of its processes.
 
 use std::ffi::OsString;
+use std::fs::Permissions;
+use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
@@ -88,7 +90,7 @@ impl Layout {
     pub fn bridge(&self, python: &Path) -> Result<(toml::Table, Process)> {
         let [listen, _] = self.ports.exchange().context("a bridge needs the exchange")?;
         let (socket, key) = (self.data.join("bridge.sock"), self.data.join("bridge.key"));
-        std::fs::write(&key, format!("{}\n{}\n", identity::API_KEY, identity::SECRET))?;
+        write_secret(&key, &format!("{}\n{}\n", identity::API_KEY, identity::SECRET))?;
 
         let table: toml::Table = toml::from_str(&format!(
             "[bridges.{BRIDGED}]\nexchange = \"binance\"\nsocket = {socket:?}\naccounts = [\"{BRIDGED}\"]\n\
@@ -126,13 +128,20 @@ impl Layout {
         let Identity { account, api_key, secret, .. } = identity;
         let [key_file, secret_file] =
             ["key", "secret"].map(|suffix| self.data.join(format!("{stem}.{suffix}")));
-        std::fs::write(&key_file, api_key)?;
-        std::fs::write(&secret_file, secret)?;
+        write_secret(&key_file, api_key)?;
+        write_secret(&secret_file, secret)?;
         Ok(format!(
             "[accounts.{account}]\nvenue = \"{venue}\"\n\
              api_key = {{ file = {key_file:?} }}\nsecret = {{ file = {secret_file:?} }}\n"
         ))
     }
+}
+
+/// Writes a key of the simulated exchange. Everybody knows it, but a node reports each key file that all can
+/// read. The file of an earlier start can exist.
+fn write_secret(file: &Path, text: &str) -> std::io::Result<()> {
+    std::fs::write(file, text)?;
+    std::fs::set_permissions(file, Permissions::from_mode(0o600))
 }
 
 /// Merges tables key by key, at every depth. Any other value of `more` replaces the old one.

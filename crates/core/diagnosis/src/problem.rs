@@ -71,6 +71,8 @@ codes! {
     DrillOverdue => "drill_overdue",
     DrillFailed => "drill_failed",
     PermissionsOff => "permissions_off",
+    SecretReadable => "secret_readable",
+    KeyWithdraws => "key_withdraws",
     TokenExpiring => "token_expiring",
 
     // Trading.

@@ -16,6 +16,7 @@ mod data;
 mod descriptors;
 mod disk_space;
 pub mod exchanges;
+mod hazards;
 pub mod host;
 mod incoming;
 pub mod inspector;

@@ -29,6 +29,7 @@ use crate::admission::Admission;
 use crate::config::{Config, Listener};
 use crate::descriptors::ConnectionLimits;
 use crate::exchanges::Exchanges;
+use crate::hazards::Hazards;
 use crate::incoming::Incoming;
 use crate::inspector::Inspector;
 use crate::metrics::{Metrics, OrderSteps, Problems, QuorumWatch, RespMetrics, process_usage};
@@ -57,6 +58,7 @@ pub(crate) struct Servers {
     passwords: NodePasswords,
     redis: redis::Server<Replica>,
     sentinel: redis::Server<Replica>,
+    hazards: Hazards,
     /// Futures that complete when the servers for clients have stopped.
     clients_served: Vec<BoxFuture<'static, ()>>,
     peers_served: BoxFuture<'static, ()>,
@@ -130,7 +132,9 @@ impl Servers {
         let wall_ms: api::cluster::WallClock = Arc::new(host::wall_ms);
         let notifications = Notifications::open(config, &replica)?;
         let pauses = health.pauses.clone();
+        let hazards = Hazards::watch(config, exchanges.clone());
         let local = Arc::new(ThisNode {
+            hazards: hazards.clone(),
             notifications: notifications.clone(),
             controller: controller.clone(),
             keys: api_keys.clone(),
@@ -214,6 +218,7 @@ impl Servers {
             passwords,
             redis,
             sentinel,
+            hazards,
             clients_served: vec![ended(api), ended(local_api), ended(http), redis_served, sentinel_served],
             peers_served: ended(peers),
             stop_clients,
@@ -225,6 +230,7 @@ impl Servers {
     /// exchange has confirmed it.
     pub(crate) async fn reload(&self, config: &Config) -> Result<()> {
         self.notifications.reload(config);
+        self.hazards.reload(config);
 
         // Reading keys and the machine's CAs must not delay Raft, which runs on this thread.
         let (exchanges, passwords) = (self.exchanges.clone(), self.passwords.clone());

@@ -16,6 +16,7 @@ use wire::v1;
 
 use crate::disk_space::DiskSpace;
 use crate::exchanges::Exchanges;
+use crate::hazards::Hazards;
 use crate::host;
 use crate::inspector::Inspector;
 use crate::notifications::Notifications;
@@ -32,7 +33,9 @@ pub(crate) struct ThisNode {
     pub inspector: Inspector,
     pub security: Security,
     pub health: Health,
-    pub redis: Arc<redis::Metrics>,
+    pub hazards: Hazards,
+    pub redis: redis::Server<Replica>,
+    pub sentinel: redis::Server<Replica>,
     pub gate: Gate,
     pub passwords: NodePasswords,
     /// Whether `tenure setup` has written the config file.
@@ -64,7 +67,8 @@ impl LocalNode for ThisNode {
             node_notes: refused_writes
                 .into_iter()
                 .chain(restart)
-                .chain(self.passwords.rotation_note())
+                .chain(self.hazards.notes())
+                .chain(self.passwords.rotation_note([&self.redis, &self.sentinel]))
                 .chain(lost_history_note(self.health.raft.history_files_lost.get()))
                 .chain(self.notifications.notifier.notes())
                 .collect(),

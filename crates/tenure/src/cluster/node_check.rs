@@ -41,6 +41,7 @@ pub fn run_file_only(file: &Path) -> Result<()> {
     // warning.
     let mut warnings = Vec::from_iter(config.check_data().err());
     warnings.extend(config.access_warnings(file));
+    warnings.extend(config.readable_secrets());
     print_ok(file, &config, warnings);
     Ok(())
 }
@@ -74,6 +75,11 @@ fn check_machine(file: &Path) -> Result<(Config, Vec<String>)> {
     let config = Config::load(file)?;
     let wrong = |why| ConfigError::Wrong { file: file.to_owned(), why };
     let warnings = [preflight::check_start(&config).map_err(wrong)?, config.access_warnings(file)].concat();
+
+    let readable = config.readable_secrets();
+    if !readable.is_empty() {
+        return Err(wrong(readable.join("; ")).into());
+    }
     Ok((config, warnings))
 }
 

@@ -123,6 +123,11 @@ pub trait Exchange: Queries + Relay {
     /// revoked or read-only.
     fn check_key<'a>(&'a self, symbol: &'a Symbol) -> BoxFuture<'a, Result<(), ReadError>>;
 
+    /// Returns whether the API key can withdraw funds. It is false where the exchange does not tell.
+    fn may_withdraw(&self) -> BoxFuture<'_, Result<bool, ReadError>> {
+        Box::pin(async { Ok(false) })
+    }
+
     /// Estimates the request weight of a query, in the exchange's own unit.
     fn cost(&self, kind: ReadKind<'_>) -> u32;
 

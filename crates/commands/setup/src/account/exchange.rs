@@ -18,6 +18,7 @@ use venue::{Adapter, ApiKey, Purpose, ReadError};
 use wire::v1;
 
 use super::key_file::Key;
+use crate::refusal;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Known {
@@ -102,13 +103,24 @@ impl Exchange {
     }
 
     /// Reads the account with a key. Returns `None` if that works, or else the error, which can be due to
-    /// this machine's address.
+    /// this machine's address. Refuses a key that can withdraw funds.
     pub(super) async fn try_key(&self, account: &str, key: &Key) -> Result<Option<ReadError>> {
         let endpoints = self.settings.endpoints().map_err(anyhow::Error::msg)?;
         let transport = exchanges::transport(&self.settings, endpoints)?;
         let adapter = transport.account(account.parse()?, ApiKey::new(&key.id, &key.secret)?.into());
         if let Err(error) = adapter.venue().measure_clock(Purpose::Probe).await {
             return Ok(Some(error));
+        }
+
+        // Without an answer the nodes find such a key later.
+        if adapter.may_withdraw().await.unwrap_or(false) {
+            let message =
+                "the API key can withdraw funds, and would be copied to every node; nothing was changed";
+            return Err(refusal(
+                "KEY_WITHDRAWS",
+                message,
+                "switch withdrawals off for this key at the exchange",
+            ));
         }
         Ok(adapter.holdings().await.err())
     }

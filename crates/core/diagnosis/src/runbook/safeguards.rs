@@ -69,6 +69,25 @@ pub(super) const RUNBOOKS: &[Runbook] = &[
         manual: "security.md#enforce-permissions",
     },
     Runbook {
+        code: "secret_readable",
+        severity: "warning",
+        meaning: "Every user of a node's machine can read a file with a password or a key. The node checks that \
+                  each minute.",
+        steps: &[
+            "Run the `chmod` command in the message on that machine.",
+            "If other people use the machine, replace the secret.",
+        ],
+        manual: "security.md#keep-the-secrets-private",
+    },
+    Runbook {
+        code: "key_withdraws",
+        severity: "warning",
+        meaning: "The API key of a Spot account can withdraw funds, so whoever reads it on a node can take them. \
+                  Tenure never needs that permission. Each node checks it once a minute.",
+        steps: &["Switch withdrawals off for the key at the exchange."],
+        manual: "security.md#keep-the-secrets-private",
+    },
+    Runbook {
         code: "token_expiring",
         severity: "warning; critical in the last 2 days",
         meaning: "An access token that was used in the last 36 days expires within 14 days, or has \

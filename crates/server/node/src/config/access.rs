@@ -2,8 +2,8 @@
 //! node does, so it reports only what it can prove then.
 //!
 //! `preflight.rs` and `tenure node check` call it after the file was loaded. A read-only or too small disk
-//! and an unreadable password file fail the check. A file that the node's user may not be able to access
-//! causes a warning, and so does a secret that everybody can read.
+//! and an unreadable password file fail the check. So does a secret that everybody can read, but it
+//! stops no node. A file that the node's user may not be able to access causes a warning.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -85,20 +85,33 @@ impl Config {
         files.flat_map(|set| [set.certificate, set.key, set.authority]).any(|file| is_provided_later(&file))
     }
 
-    /// Returns a warning for each file that the node's user may not be able to read or write, and for each
-    /// secret that every user can read. Root checks for the user `tenure`, any other user for itself.
+    /// Returns a warning for each file that the node's user may not be able to read or write. Root checks for
+    /// the user `tenure`, any other user for itself.
     pub fn access_warnings(&self, file: &Path) -> Vec<String> {
         let node_user = geteuid().is_root().then(User::of_node);
         let mut warnings: Vec<String> =
-            file_warning("the file", file, node_user.as_ref(), false).into_iter().collect();
+            file_warning("the file", file, node_user.as_ref()).into_iter().collect();
         for (name, path) in self.secret_files() {
             // systemd sets the permissions of its credentials itself.
             if !path.starts_with(CREDENTIALS) {
-                warnings.extend(file_warning(&name, &path, node_user.as_ref(), true));
+                warnings.extend(file_warning(&name, &path, node_user.as_ref()));
             }
         }
         warnings.extend(self.data_warning(node_user.as_ref()));
         warnings
+    }
+
+    /// Describes each secret that every user of this machine can read, with the command that hides it.
+    pub fn readable_secrets(&self) -> Vec<String> {
+        let is_readable =
+            |(_, path): &(String, PathBuf)| path.exists() && User::UNKNOWN.has(Permission::Read, path);
+        let describe = |(name, path): (String, PathBuf)| {
+            format!(
+                "{name} = {path:?} is readable by every user of this machine: `chmod o-r {}`",
+                path.display()
+            )
+        };
+        self.secret_files().into_iter().filter(is_readable).map(describe).collect()
     }
 
     /// Returns the files with passwords and keys, with the names of their settings.
@@ -163,22 +176,20 @@ fn is_provided_later(file: &Path) -> bool {
     file.starts_with(CREDENTIALS) && !file.exists()
 }
 
-/// Returns a warning if the node cannot read a file, or if `is_secret` and everybody can read it. `node_user`
-/// is the user under systemd, or `None` if only this process's own access counts.
-fn file_warning(name: &str, path: &Path, node_user: Option<&User>, is_secret: bool) -> Option<String> {
+/// Returns a warning if the node cannot read a file. `node_user` is the user under systemd, or `None` if only
+/// this process's own access counts.
+fn file_warning(name: &str, path: &Path, node_user: Option<&User>) -> Option<String> {
     if let Err(error) = std::fs::File::open(path) {
         return Some(format!("{name} = {path:?} cannot be read: {error}"));
     }
 
     let file = path.display();
-    if node_user.is_some_and(|user| !user.has(Permission::Read, path)) {
-        return Some(format!(
+    node_user.is_some_and(|user| !user.has(Permission::Read, path)).then(|| {
+        format!(
             "{name} = {path:?} is not readable by the user {NODE_USER}, who runs the node under systemd: \
              `chgrp {NODE_USER} {file} && chmod 640 {file}`, or load it with LoadCredential= (docs/install.md)"
-        ));
-    }
-    (is_secret && User::UNKNOWN.has(Permission::Read, path))
-        .then(|| format!("{name} = {path:?} is readable by every user of this machine: `chmod 640 {file}`"))
+        )
+    })
 }
 
 /// Returns the path, or its nearest parent directory that exists.

@@ -49,6 +49,8 @@ pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
         | Code::DrillFailed
         | Code::HistoryIncomplete
         | Code::PermissionsOff
+        | Code::SecretReadable
+        | Code::KeyWithdraws
         | Code::TokenExpiring => Effect::Harmless,
         _ if problem.severity == "critical" => Effect::Cluster,
         Code::UpgradeUnfinished

@@ -41,6 +41,9 @@ tenure_tolerated_problems:
   - drill_overdue
   - drill_failed
   - permissions_off
+  - secret_readable
+  - key_withdraws
+  - election_endless
   - token_expiring
 
 # Time for the cluster to become healthy, before and after the restart of a node.

@@ -76,7 +76,7 @@ fn failover_drill_fails_for_wrong_key() {
         let mut cluster = start(Options { with_desk: true, ..Options::default() }).await?;
         let (cli, node) = (cluster.cli(), cluster.followers().await?[1]);
         let file = cluster.data().join(format!("node{node}.toml"));
-        std::fs::write(cluster.data().join("wrong.secret"), "wrong")?;
+        tests::node::write_secret(&cluster.data().join("wrong.secret"), "wrong")?;
         std::fs::write(&file, std::fs::read_to_string(&file)?.replace("exchange.secret", "wrong.secret"))?;
         cluster.signal(node, Signal::KILL).await?;
         let term = cluster.wait_ready().await?.term;

@@ -69,7 +69,7 @@ fn node_takes_marks_and_refuses_pages() {
         let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
         let mut file = NodeFile::numbered(1, directory.path(), ports.base);
         let password = directory.path().join("password");
-        std::fs::write(&password, "\u{feff}secret\r\n")?;
+        tests::node::write_secret(&password, "\u{feff}secret\r\n")?;
         file.settings +=
             &format!("[redis]\npassword_file = {password:?}\n[access]\nbrowser_hosts = [\"own.example\"]\n");
         let node = file.start().await?;

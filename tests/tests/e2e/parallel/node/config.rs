@@ -152,7 +152,7 @@ fn node_check_warns_of_root_only_files() {
         let cli = Cli::new(&[]);
         let (file, password) = (directory.path().join("node.toml"), directory.path().join("password"));
         let path = file.to_str().expect("a temporary directory has a plain name");
-        std::fs::write(&password, "secret\n")?;
+        tests::node::write_secret(&password, "secret\n")?;
         let text = |password: &Path| format!("{GOOD}[redis]\npassword_file = {password:?}\n");
         std::fs::write(&file, text(&password))?;
         let is_root = std::fs::metadata(&file)?.uid() == 0;

@@ -55,7 +55,7 @@ fn sighup_adds_venue_and_account() {
         let identity: Value = main.exchange.get("/identity").await?;
         for part in ["api_key", "secret"] {
             let file = desk.directory.join(part);
-            std::fs::write(&file, identity["accounts"][0][part].as_str().context("no key")?)?;
+            tests::node::write_secret(&file, identity["accounts"][0][part].as_str().context("no key")?)?;
             added += &format!("{part} = {{ file = {file:?} }}\n");
         }
 

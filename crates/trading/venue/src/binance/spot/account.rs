@@ -166,6 +166,10 @@ impl Exchange for Account {
         Box::pin(self.session.send_test_order(TEST_ORDER, symbol))
     }
 
+    fn may_withdraw(&self) -> BoxFuture<'_, Result<bool, ReadError>> {
+        Box::pin(self.read_withdrawal_permission())
+    }
+
     fn cost(&self, kind: ReadKind<'_>) -> u32 {
         self.session.cost(kind, weight::cost)
     }

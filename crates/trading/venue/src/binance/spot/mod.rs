@@ -10,6 +10,7 @@ mod account;
 mod api;
 mod errors;
 mod events;
+mod key_permissions;
 mod list;
 mod message;
 mod placement;
