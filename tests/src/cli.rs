@@ -128,6 +128,14 @@ impl Cli {
         })
     }
 
+    /// Initialises nodes with TLS, and lets every client use their cluster without a login.
+    pub async fn init_open(&self) -> Result<()> {
+        let founded = self.json(&["init"]).await?;
+        let admin = self.clone().with_token(founded["admin_token"].as_str().context("the admin's token")?);
+        admin.json(&["user", "enforce", "off", "--reason", "test"]).await?;
+        admin.json(&["safeguard", "accept-absence", "permissions", "--reason", "test"]).await.map(drop)
+    }
+
     /// Runs a command with `-o json` and returns its output. Fails if the command does.
     pub async fn json(&self, arguments: &[&str]) -> Result<Value> {
         let result = self.run_json(arguments).await?;

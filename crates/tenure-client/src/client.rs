@@ -60,6 +60,12 @@ impl Client {
         Self::open(&endpoints, self.options.clone(), false)
     }
 
+    /// Returns a client for the same nodes that logs in with another access token.
+    pub fn with_token(&self, token: &str) -> Result<Self, Error> {
+        let endpoints: Vec<String> = self.channels().map(|(address, _)| address.clone()).collect();
+        Self::open(&endpoints, self.options.clone().with_token(token)?, false)
+    }
+
     /// Returns a client with its own connections, which close when the node stops answering keepalives. It is
     /// for long reads. Do not use it for calls that change something: a node that only hangs may still
     /// execute them.

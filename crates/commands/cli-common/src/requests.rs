@@ -8,15 +8,13 @@ use wire::v1;
 use crate::failure::{Exit, Failure};
 
 /// Initialises a cluster whose voters are the nodes of these statuses. The request goes to the one with the
-/// lowest id.
-///
-/// `tokens_above` is the greatest fencing token of a lost cluster that this one replaces. All new tokens are
-/// greater.
+/// lowest id, and has the other fields of `request`. Returns the token of the admin that the node has
+/// created, if any.
 pub async fn create_cluster(
     client: &Client,
     statuses: &[&v1::StatusResponse],
-    tokens_above: Option<u64>,
-) -> Result<(), Failure> {
+    request: v1::InitRequest,
+) -> Result<Option<String>, Failure> {
     let mut members: Vec<v1::Member> = statuses
         .iter()
         .filter_map(|status| status.node.as_ref()?.member.clone())
@@ -25,10 +23,10 @@ pub async fn create_cluster(
     members.sort_by_key(|member| member.id);
 
     let Some(first) = members.first() else { return Err(Failure::usage("no node answers".into())) };
-    let request = v1::InitRequest { members: members.clone(), tokens_above };
+    let request = v1::InitRequest { members: members.clone(), ..request };
     let node = client.at(vec![first.api.clone()])?;
     let created = node.call(async |channel| Client::cluster(channel).init(request.clone()).await).await;
-    created.map(drop).map_err(Failure::from_status_of)
+    created.map(|created| created.admin_token).map_err(Failure::from_status_of)
 }
 
 /// Returns the configuration of the desk with its revision, from any node that answers.

@@ -44,7 +44,8 @@ pub async fn found<'a>(
             status.header.as_ref().is_some_and(|header| header.cluster_id.is_empty())
         };
         if statuses.len() == answers.len() && statuses.iter().all(is_uninitialised) {
-            requests::create_cluster(client, &statuses, None).await?;
+            let request = v1::InitRequest { open: true, ..Default::default() };
+            requests::create_cluster(client, &statuses, request).await?;
         }
 
         if Instant::now() > deadline {

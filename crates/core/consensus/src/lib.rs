@@ -102,9 +102,9 @@ mod watch;
 mod write;
 
 pub use activity::{AccountCounts, ActivityCounts};
-pub use admin::Change;
 pub use admin::restoring::{Restoration, Restored};
 pub use admin::upgrade::{Build, Upgrade};
+pub use admin::{Beginning, Change};
 pub use archive::{Archive, ArchiveError, AuditPage, AuditQuery, AuditRecord, ChainCheck};
 pub use environment::Environment;
 pub use error::{AdminError, Error, ProposeError, ReadError};

@@ -32,9 +32,11 @@ pub struct Options {
     pub newest_level: FeatureLevel,
     /// Process id, shown in the status.
     pub pid: u32,
-    /// The users of a cluster that this node initialises. If there are any, the node is closed until it is a
-    /// member.
+    /// The users of a cluster that this node initialises.
     pub first_users: FirstUsers,
+    /// Whether the node serves no client while it catches up with a cluster that it joins. First users imply
+    /// it.
+    pub is_exposed: bool,
 }
 
 /// Timeouts that detect a failed leader. A follower suspects it after six heartbeats of silence. Unless a

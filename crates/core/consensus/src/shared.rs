@@ -125,8 +125,8 @@ pub(crate) struct Shared {
     pub(crate) access: watch::Sender<Arc<Access>>,
     /// The keys with room of their own. Some users must not use the leases of the desk among them.
     pub(crate) reserved_keys: watch::Sender<Arc<domain::ReservedKeys>>,
-    /// Whether this node has first users, and no state that names it as a member yet. Until then `access`
-    /// does not come from the log.
+    /// Whether this node is exposed or has first users, and has no state that names it as a member yet. Until
+    /// then `access` does not come from the log.
     is_joining: AtomicBool,
     pub(crate) leadership: watch::Sender<Leadership>,
     pub(crate) as_leader: LeaderState,
@@ -209,7 +209,7 @@ impl Shared {
             scripts_flushed: AtomicU64::new(0),
             access: watch::Sender::new(Arc::new(options.first_users.provisional_access())),
             reserved_keys: watch::Sender::default(),
-            is_joining: AtomicBool::new(!options.first_users.is_empty()),
+            is_joining: AtomicBool::new(options.is_exposed || !options.first_users.is_empty()),
             leadership: watch::Sender::default(),
             as_leader: LeaderState::new(&environment),
             majority_ahead_ms: AtomicI64::default(),

@@ -1,7 +1,8 @@
-//! The problems of safeguards that a cluster has had and lost: backups, drills and enforced permissions.
+//! The problems of safeguards that a cluster lacks: backups, drills and enforced permissions.
 //!
 //! A safeguard is *expected* if set-up has installed it, or if the log shows it: a job has recurred, or
-//! permissions were enforced. A cluster that never had one, such as that of `tenure dev`, must stay green.
+//! permissions were enforced. Permissions are also expected of an exposed node, and backups with a live
+//! venue. Any other cluster, such as that of `tenure dev`, must stay green.
 
 use text::rfc3339_clamped;
 use wire::v1::{self, JobKind, Problem, Safeguard};
@@ -17,13 +18,23 @@ struct Safeguards<'a> {
     /// The name of the cluster if it is from set-up.
     set_up_name: Option<&'a str>,
     has_quorum: bool,
+    /// Whether a node has TLS, a listener beyond loopback or a live venue.
+    is_exposed: bool,
+    /// Whether a node has a live venue.
+    is_live: bool,
 }
 
 /// Returns at most one problem for each safeguard whose absence no operator has accepted.
 pub(crate) fn problems(survey: &Survey, view: &v1::Diagnosis) -> Vec<Problem> {
     let Some(records) = survey.safeguards() else { return Vec::new() };
     let set_up_name = survey.all_safeguards().find_map(|of_node| of_node.set_up_name.as_deref());
-    let safeguards = Safeguards { records, set_up_name, has_quorum: view.leader.is_some() };
+    let safeguards = Safeguards {
+        records,
+        set_up_name,
+        has_quorum: view.leader.is_some(),
+        is_exposed: survey.all_safeguards().any(|of_node| of_node.exposed),
+        is_live: survey.all_safeguards().any(|of_node| of_node.live),
+    };
 
     let found = [
         (Safeguard::Backups, safeguards.backups()),
@@ -76,8 +87,18 @@ impl Safeguards<'_> {
             return Some(BACKUP_AGE_MS_MAX);
         }
 
-        let two_intervals_ms =
-            0_i64.saturating_add_unsigned(self.interval_ms(JobKind::Backup)?.saturating_mul(2));
+        // After one backup the schedule is not known yet.
+        let Some(interval_ms) = self.interval_ms(JobKind::Backup) else {
+            let has_passed =
+                self.record_of(JobKind::Backup).is_some_and(|last| last.passed_unix_ms.is_some());
+            return self.is_live.then_some(if has_passed {
+                SCHEDULED_BACKUP_AGE_MS_MAX
+            } else {
+                BACKUP_AGE_MS_MAX
+            });
+        };
+
+        let two_intervals_ms = 0_i64.saturating_add_unsigned(interval_ms.saturating_mul(2));
         Some(two_intervals_ms.clamp(BACKUP_AGE_MS_MAX, SCHEDULED_BACKUP_AGE_MS_MAX))
     }
 
@@ -115,17 +136,21 @@ impl Safeguards<'_> {
 
     fn permissions(&self) -> Option<Problem> {
         // A new member has no records, and enforces nothing, until it has received the state.
-        let began_enforced = self.set_up_name.is_some() && self.records.since_unix_ms.is_some();
+        let needs_them =
+            (self.is_exposed || self.set_up_name.is_some()) && self.records.since_unix_ms.is_some();
         let since_unix_ms = self.records.permissions_off_unix_ms;
-        let is_expected = began_enforced || since_unix_ms.is_some();
+        let is_expected = needs_them || since_unix_ms.is_some();
         if self.records.enforced || !is_expected {
             return None;
         }
 
-        let problem = Code::PermissionsOff.warning(
-            "permissions are switched off: every client can trade, and change the cluster",
-            or_accept("tenure user enforce on --reason WHY", Safeguard::Permissions),
-        );
+        let what = "permissions are switched off: every client can trade, and change the cluster";
+        let next = or_accept("tenure user enforce on --reason WHY", Safeguard::Permissions);
+        let problem = if self.is_exposed {
+            Code::PermissionsOff.critical(what, next)
+        } else {
+            Code::PermissionsOff.warning(what, next)
+        };
         Some(Problem { since_unix_ms, ..problem })
     }
 

@@ -100,6 +100,9 @@ pub struct VotersAccepted {
 #[derive(Serialize, ToSchema)]
 pub struct Founded {
     pub cluster_id: String,
+    /// The access token of the user `admin`, if the call has created that user. No other answer has it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub admin_token: Option<String>,
 }
 
 /// A change of leader. The `_ms` fields are milliseconds since the last sign of life of the old leader.

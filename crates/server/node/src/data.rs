@@ -5,13 +5,16 @@
 //! cannot write ends the process with exit code 78. Without its state store or history index the node starts
 //! all the same.
 
-use std::os::unix::fs::DirBuilderExt;
+use std::fs::Permissions;
+use std::os::unix::fs::{DirBuilderExt, MetadataExt, PermissionsExt};
 use std::path::Path;
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
 use consensus::{Options, Replica, Start};
 use domain::NodeId;
+use rustix::fs::Mode;
+use rustix::process::umask;
 use store::{Disk, FileIndex, RealDisk, SledState, StateStore, WalOptions};
 use tls::Dialer;
 use tokio::runtime::Handle;
@@ -36,6 +39,14 @@ fn create_and_lock(data: &Path) -> Result<RealDisk> {
     let mut directory = std::fs::DirBuilder::new();
     directory.recursive(true).mode(0o700);
     directory.create(data).with_context(|| format!("node.data = {data:?} cannot be created"))?;
+
+    // An operator may have made the directory, as for a mounted disk. The mask keeps each new file private,
+    // also where this user cannot close the directory.
+    umask(Mode::RWXG | Mode::RWXO);
+    let mode = data.metadata()?.mode();
+    if mode & 0o007 != 0 {
+        let _ = std::fs::set_permissions(data, Permissions::from_mode(mode & !0o007));
+    }
 
     Ok(RealDisk::open(data)?)
 }
@@ -64,6 +75,7 @@ fn prepare_start(config: &Config, disk: Arc<dyn Disk>, dialer: Dialer) -> Result
         newest_level: domain::FeatureLevel::NEWEST,
         pid: std::process::id(),
         first_users: config.first_users().map_err(anyhow::Error::msg)?,
+        is_exposed: config.is_exposed(),
     };
     Ok(Start {
         node: NodeId(config.node.id),

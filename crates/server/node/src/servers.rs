@@ -147,6 +147,7 @@ impl Servers {
             gate: gate.clone(),
             passwords: passwords.clone(),
             is_set_up: config.access.is_from_set_up(),
+            exposure: config.exposure(),
         });
         notifications.start(api::cluster::Cluster::new(replica.clone(), wall_ms.clone(), local.clone()));
 

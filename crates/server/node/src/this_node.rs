@@ -5,8 +5,9 @@ use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
 use access::Gate;
-use api::cluster::{LocalFacts, LocalNode};
+use api::cluster::{Exposure, LocalFacts, LocalNode};
 use api::venue::{LeaderRelay, LocalVenues, MarginSender};
+use consensus::Replica;
 use consensus::environment::BoxFuture;
 use controller::{Controller, Keys, Note, ReachabilityStatus};
 use diagnosis::repetition::{recent_crashes, recent_failures};
@@ -40,6 +41,7 @@ pub(crate) struct ThisNode {
     pub passwords: NodePasswords,
     /// Whether `tenure setup` has written the config file.
     pub is_set_up: bool,
+    pub exposure: Exposure,
 }
 
 /// The node's observations of itself and its peers.
@@ -87,6 +89,10 @@ impl LocalNode for ThisNode {
 
     fn cluster_name(&self) -> Option<String> {
         self.notifications.notifier.cluster_name()
+    }
+
+    fn exposure(&self) -> Exposure {
+        self.exposure.clone()
     }
 
     fn venues(&self) -> Option<&dyn LocalVenues> {

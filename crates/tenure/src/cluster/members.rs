@@ -1,7 +1,7 @@
-//! `tenure init`, `member`, `leader` and `drain`: creates the cluster and changes its members.
+//! `tenure member`, `leader` and `drain`: changes the members of the cluster.
 //!
-//! `init` changes nothing unless every endpoint answers. Any other change goes to the first node that accepts
-//! it. If the connection breaks before the answer, the exit code is 7: the change may have been made.
+//! A change goes to the first node that accepts it. If the connection breaks before the answer, the exit code
+//! is 7: the change may have been made.
 
 use std::path::PathBuf;
 
@@ -9,12 +9,10 @@ use anyhow::Result;
 use clap::Subcommand;
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::{Format, Table};
-use cli_common::requests::create_cluster;
 use serde::Serialize;
 use tenure_client::Client;
 use wire::v1;
 
-use super::founders::{founder_statuses, wait_until_joined};
 use super::stopped;
 use crate::args::Why;
 use crate::command::{confirmed, reason};
@@ -151,23 +149,6 @@ async fn accept_fewer(client: &Client, why: Why, format: Format) -> Result<()> {
     let done = if changed { "accepted" } else { "nothing to accept" };
     let json = serde_json::json!({ "voters": voters, "changed": changed });
     Ok(format.one(&json, |_| format!("{done}: voters: {voters}\n"))?)
-}
-
-/// Creates the cluster from all nodes at the endpoints. Every one must answer.
-pub async fn init(client: &Client, tokens_above: Option<u64>, format: Format) -> Result<()> {
-    let found = founder_statuses(client, "start all nodes, then run tenure init again").await?;
-    let statuses: Vec<&v1::StatusResponse> = found.iter().map(|(_, status)| status).collect();
-
-    create_cluster(client, &statuses, tokens_above).await?;
-    wait_until_joined(client).await;
-
-    let count = found.len() as u64;
-    print_as(
-        format,
-        // In this JSON, `node` is the number of nodes and not an id.
-        &Done { done: "founded, nodes", node: count },
-        format!("cluster initialised with {count} nodes"),
-    )
 }
 
 pub async fn member(client: &Client, member: Member, format: Format) -> Result<()> {

@@ -13,6 +13,7 @@ pub mod drill;
 pub mod election;
 pub mod founders;
 pub mod history;
+pub mod init;
 pub mod lease;
 pub mod members;
 pub mod node_check;

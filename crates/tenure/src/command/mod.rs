@@ -138,7 +138,7 @@ async fn ask_cluster(client: &Client, command: Command, format: Format) -> Resul
     match command {
         // `run` has handled the other subcommands of `cert`.
         Command::Cert(_) => cert::reload(client, format).await,
-        Command::Init { tokens_above } => members::init(client, tokens_above, format).await,
+        Command::Init { tokens_above } => crate::cluster::init::run(client, tokens_above, format).await,
         Command::Member(member) => members::member(client, member, format).await,
         Command::Leader(leader) => members::leader(client, leader, format).await,
         Command::Drain { node, undo, why } => members::drain(client, node, undo, why, format).await,

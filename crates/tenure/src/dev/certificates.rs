@@ -6,7 +6,9 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use anyhow::Result;
+use tenure_client::Client;
 use tls::Owner;
+use wire::v1;
 
 use crate::access::cert;
 
@@ -46,4 +48,13 @@ pub(super) fn settings(data: &Path, id: u16) -> String {
         file("node.key"),
         file("authority.crt")
     )
+}
+
+/// Records that this cluster is meant to be open. With TLS it would be a critical problem otherwise.
+pub(super) async fn accept_open_cluster(client: &Client) -> Result<()> {
+    let reason = v1::Reason { actor: "tenure dev".into(), text: "a cluster for development".into() };
+    let request =
+        v1::AcceptAbsenceRequest { safeguard: v1::Safeguard::Permissions.into(), reason: Some(reason) };
+    client.call(|channel| async { Client::cluster(channel).accept_absence(request.clone()).await }).await?;
+    Ok(())
 }

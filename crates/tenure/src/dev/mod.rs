@@ -188,6 +188,9 @@ async fn operate(ports: &Client, args: &Dev, layout: &Layout) -> Result<Infallib
     // Initialises a new cluster. `client` is that of the admin sockets if the ports demand a login.
     let (leader, client) = local_cluster::found(ports, sockets.as_ref(), exchange).await?;
     let client = login::remind(client, sockets.as_ref()).await;
+    if args.tls {
+        certificates::accept_open_cluster(client).await?;
+    }
     if !args.no_desk {
         local_cluster::set_up_example(client).await?;
         if args.futures {

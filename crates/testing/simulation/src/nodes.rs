@@ -341,6 +341,7 @@ impl Node {
                     .as_ref()
                     .map_or(FeatureLevel::NEWEST, |plan| FeatureLevel(plan.level)),
                 first_users: consensus::FirstUsers::default(),
+                is_exposed: false,
                 pid: 0,
             },
             environment: Environment {

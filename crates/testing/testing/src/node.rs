@@ -122,6 +122,7 @@ pub async fn start(
         memory_limit_bytes: usize::MAX,
         newest_level,
         first_users: consensus::FirstUsers::default(),
+        is_exposed: false,
         version: "0.0.0-test".into(),
         pid: 4711,
     };

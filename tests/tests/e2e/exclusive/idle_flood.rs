@@ -40,7 +40,7 @@ fn idle_connections_disturb_nobody() {
         let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
         let nodes = start(ports.base, directory.path()).await?;
         let cli = Cli::of_nodes(&nodes);
-        cli.json(&["init"]).await?;
+        cli.init_open().await?;
         let before = all_ready(&cli, [0, 1, 2].map(|index| nodes[index].file.http_port())).await?;
         let leader = nodes.iter().find(|node| Some(node.file.id) == before.leader).context("a leader")?;
         let file = &leader.file;

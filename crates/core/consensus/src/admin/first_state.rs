@@ -21,7 +21,7 @@ use tokio::time::timeout;
 
 use super::Admin;
 use crate::AdminError;
-use crate::first_users::Admission;
+use crate::first_users::{Admission, FirstUsers};
 use crate::limits::RESTORE_ELECTION_WAIT;
 use crate::storage::snapshot::encode_meta;
 use crate::types::{Contact, Member, SnapshotMeta, StoredMembership, Vote, raft_id};
@@ -63,6 +63,32 @@ impl FirstState {
         }
         Ok(())
     }
+
+    /// Raises this state to `level`, the newest feature level that all founders can read, adds the first
+    /// users, and enforces permissions. Returns the users whose tokens were added.
+    ///
+    /// `remembered` has the tokens of first users that the state's history names. They may have been
+    /// revoked, and are not added again. `None` means that the history could not be read.
+    pub(super) fn admit(
+        &mut self,
+        users: &FirstUsers,
+        level: FeatureLevel,
+        remembered: Option<&BTreeSet<String>>,
+        cause: &Audit,
+    ) -> Result<Vec<UserName>, AdminError> {
+        // A founder that does not answer counts as one with the oldest level.
+        if level < users.level_min() {
+            let why = "an initial member does not answer, or its version does not know first users; start or upgrade it, and repeat the command";
+            return Err(AdminError::Refused(why.into()));
+        }
+
+        let audit = Box::new(Audit { subject: format!("feature level {level}"), ..cause.clone() });
+        self.apply([Action::RaiseLevel { level, audit }])?;
+
+        let Admission { actions, added } = users.admission(self.state.access(), remembered, cause);
+        self.apply(actions)?;
+        Ok(added)
+    }
 }
 
 impl Admin {
@@ -71,34 +97,6 @@ impl Admin {
     pub(super) fn has_log(&self) -> bool {
         let metrics = self.raft.metrics();
         metrics.borrow_watched().last_log_index.is_some()
-    }
-
-    /// Raises a first state to `level`, the newest feature level that all founders can read, adds the first
-    /// users, and enforces permissions. Returns the users whose tokens were added.
-    ///
-    /// `remembered` has the tokens of first users that the state's history names. They may have been
-    /// revoked, and are not added again. `None` means that the history could not be read.
-    pub(super) fn admit_first_users(
-        &self,
-        first: &mut FirstState,
-        level: FeatureLevel,
-        remembered: Option<&BTreeSet<String>>,
-        cause: &Audit,
-    ) -> Result<Vec<UserName>, AdminError> {
-        let users = &self.shared.options.first_users;
-
-        // A founder that does not answer counts as one with the oldest level.
-        if level < users.level_min() {
-            let why = "an initial member does not answer, or its version does not know access.first_admins or access.first_users; start or upgrade it, and repeat the command";
-            return Err(AdminError::Refused(why.into()));
-        }
-
-        let audit = Box::new(Audit { subject: format!("feature level {level}"), ..cause.clone() });
-        first.apply([Action::RaiseLevel { level, audit }])?;
-
-        let Admission { actions, added } = users.admission(first.state.access(), remembered, cause);
-        first.apply(actions)?;
-        Ok(added)
     }
 
     /// Installs the first state here, and returns the first leader. All founders must have been adopted: they

@@ -20,24 +20,30 @@ use wire::peer;
 
 use super::Admin;
 use super::first_state::FirstState;
-use crate::AdminError;
 use crate::limits::{CLAIM_TIMEOUT, LEADER_WAIT};
 use crate::peer::ConnectionPurpose;
 use crate::types::{Contact, Member};
+use crate::{AdminError, FirstUsers};
 
 /// Log position of a first state with first users.
 const FIRST_POSITION: LogId = LogId { term: 1, index: 1 };
 
+/// The choices with which a cluster begins.
+#[derive(Debug, Default)]
+pub struct Beginning {
+    /// The greatest token of a lost cluster. All new tokens are greater.
+    pub tokens_above: Option<Token>,
+    /// The first users. `None` stands for those of the node's options.
+    pub users: Option<FirstUsers>,
+}
+
 impl Admin {
     /// Bootstraps the group, once: every founder is adopted, this node writes the first membership, and the
-    /// feature level is raised to the newest that all founders can read. All tokens are greater than
-    /// `tokens_above`.
-    pub(crate) async fn init(
-        &self,
-        founders: &[Member],
-        tokens_above: Option<Token>,
-    ) -> Result<(), AdminError> {
-        if self.shared.options.first_users.is_empty() {
+    /// feature level is raised to the newest that all founders can read.
+    pub(crate) async fn init(&self, founders: &[Member], beginning: Beginning) -> Result<(), AdminError> {
+        let Beginning { tokens_above, users } = beginning;
+        let users = users.unwrap_or_else(|| self.shared.options.first_users.clone());
+        if users.is_empty() {
             return self.init_without_admins(founders, tokens_above).await;
         }
 
@@ -48,7 +54,7 @@ impl Admin {
         let founders = founders.to_vec();
         self.shared.environment.task("init", async move {
             let _founding = admin.founding.lock().await;
-            let _ = sender.send(admin.init_with_admins(&founders, tokens_above).await);
+            let _ = sender.send(admin.init_with_admins(&founders, &users, tokens_above).await);
         });
         result.await.unwrap_or(Err(AdminError::Unknown))
     }
@@ -57,13 +63,14 @@ impl Admin {
     async fn init_with_admins(
         &self,
         founders: &[Member],
+        users: &FirstUsers,
         tokens_above: Option<Token>,
     ) -> Result<(), AdminError> {
         self.check_new(self.has_log(), founders)?;
 
         // The first states of two nodes would differ in their times, at the same log position.
         if self.shared.node != NodeId(1) {
-            return Err(AdminError::Refused("with access.first_admins only node 1 can run init".into()));
+            return Err(AdminError::Refused("only node 1 can run init for a cluster with an admin".into()));
         }
 
         // `begin_epoch` is an action for the first state. `None` lets `founding_id` draw a random id.
@@ -80,8 +87,8 @@ impl Admin {
         let cause = self.audit_of_init(String::new(), "the cluster was founded");
         // A new cluster has no history, so no token of a first user can have been revoked.
         let known_tokens = BTreeSet::new();
-        self.admit_first_users(&mut first, level, Some(&known_tokens), &cause)?;
-        first.apply(self.shared.options.first_users.additions_to_new_cluster(&cause))?;
+        first.admit(users, level, Some(&known_tokens), &cause)?;
+        first.apply(users.additions_to_new_cluster(&cause))?;
         first.apply(begin_epoch)?;
 
         self.found_with(first, cluster_id, founders).await.map(drop)

@@ -27,6 +27,7 @@ use store::Disk;
 use tokio::time::timeout;
 
 pub use self::change::Change;
+pub use self::founding::Beginning;
 use crate::AdminError;
 use crate::limits::OUTCOME_WAIT;
 use crate::shared::Shared;

@@ -110,9 +110,10 @@ impl Admin {
 
         // Adding users writes audit records, which can seal another history file.
         let mut first_users_added = Vec::new();
-        if !self.shared.options.first_users.is_empty() {
+        let users = &self.shared.options.first_users;
+        if !users.is_empty() {
             let remembered = self.remembered_first_users(sealed, &first.state).await;
-            first_users_added = self.admit_first_users(&mut first, level, remembered.as_ref(), &cause)?;
+            first_users_added = first.admit(users, level, remembered.as_ref(), &cause)?;
             write_history(sealed, &mut first.state).await?;
         }
 

@@ -6,22 +6,21 @@
 //! must pass `check_level`; otherwise the client gets the refusal.
 
 use domain::Audit;
-use domain::{Action, FeatureLevel, NodeId, Token};
+use domain::{Action, FeatureLevel, NodeId};
 
 use super::Replica;
 use crate::types::Member;
-use crate::{AdminError, Change, ProposeError, Upgrade};
+use crate::{AdminError, Beginning, Change, ProposeError, Upgrade};
 
 impl Replica {
     /// Bootstraps the group, once, through this node.
     pub async fn init(&self, founders: &[Member]) -> Result<(), AdminError> {
-        self.admin.init(founders, None).await
+        self.init_with(founders, Beginning::default()).await
     }
 
-    /// Bootstraps the group after a cluster was lost. All new tokens are greater than `token`, the greatest
-    /// of the lost cluster.
-    pub async fn init_above(&self, founders: &[Member], token: Token) -> Result<(), AdminError> {
-        self.admin.init(founders, Some(token)).await
+    /// Bootstraps the group with greater tokens, or with other first users than those of the options.
+    pub async fn init_with(&self, founders: &[Member], beginning: Beginning) -> Result<(), AdminError> {
+        self.admin.init(founders, beginning).await
     }
 
     /// Makes an operator's change at the node that has to make it. Returns the node concerned: the new

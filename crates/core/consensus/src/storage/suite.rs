@@ -88,6 +88,7 @@ impl StoreBuilder<TypeConfig, LogStore, Machine> for Builder {
             version: String::new(),
             newest_level: FeatureLevel::NEWEST,
             first_users: crate::FirstUsers::default(),
+            is_exposed: false,
             pid: 0,
         };
         let shared = Shared::new(NodeId(0), Contact::default(), Origin::default(), options, environment);

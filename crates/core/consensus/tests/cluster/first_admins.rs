@@ -132,7 +132,11 @@ async fn first_state_enforces_rights() {
     assert!(refused.to_string().contains("only node 1"), "{refused}");
 
     let above = Token::from_u64(1000).unwrap();
-    cluster.replica(1).init_above(&founders(), above).await.expect("founded");
+    cluster
+        .replica(1)
+        .init_with(&founders(), consensus::Beginning { tokens_above: Some(above), users: None })
+        .await
+        .expect("founded");
     cluster.agree().await;
     for id in 1..=3 {
         let state = cluster.replica(id).local();

@@ -295,13 +295,23 @@ async fn new_cluster_grants_greater_tokens() {
 
     // A token has its epoch above the 44 bits of its serial.
     let greatest = Token::from_u64((7 << 44) + 12_345).expect("a token");
-    cluster.replica(1).init_above(&members, greatest).await.expect("founded");
+    cluster
+        .replica(1)
+        .init_with(&members, consensus::Beginning { tokens_above: Some(greatest), users: None })
+        .await
+        .expect("founded");
     let leader = cluster.leader().await;
     let (granted, token) = acquire(&cluster, leader, "a").await;
     assert!(granted && token > greatest, "{token}");
 
     // A repeated command is refused, and the lease stays.
-    assert!(cluster.replica(1).init_above(&members, greatest).await.is_err());
+    assert!(
+        cluster
+            .replica(1)
+            .init_with(&members, consensus::Beginning { tokens_above: Some(greatest), users: None })
+            .await
+            .is_err()
+    );
     assert!(cluster.replica(leader).local().get(&Key::new(0, *b"desk")).is_some());
 }
 
@@ -314,6 +324,9 @@ async fn init_refuses_token_of_last_epoch() {
     let members: Vec<_> = (1..=3).map(member).collect();
 
     let last_possible = Token::from_u64((1 << 53) - 1).expect("a token");
-    let refused = cluster.replica(1).init_above(&members, last_possible).await;
+    let refused = cluster
+        .replica(1)
+        .init_with(&members, consensus::Beginning { tokens_above: Some(last_possible), users: None })
+        .await;
     assert!(matches!(&refused, Err(AdminError::Refused(why)) if why.contains("last epoch")), "{refused:?}");
 }

@@ -58,11 +58,12 @@ pub(super) const RUNBOOKS: &[Runbook] = &[
     },
     Runbook {
         code: "permissions_off",
-        severity: "warning",
-        meaning: "Permissions were enforced, and have been switched off. Every client that reaches a node \
-                  can trade, and make itself an admin.",
+        severity: "critical; a warning on plain loopback without a live venue",
+        meaning: "Permissions have been switched off, or were never enforced although a node has TLS, a \
+                  listener beyond loopback or a live venue. Every client that reaches a node can trade, and \
+                  make itself an admin.",
         steps: &[
-            "Read in `tenure audit list` who did that, and which users have changed since.",
+            "Read in `tenure audit list` whether somebody has switched them off, and which users were added.",
             "Run `tenure user enforce --dry-run`, give a login to each client that it lists, and run \
              `tenure user enforce on --reason WHY`.",
         ],

@@ -178,6 +178,27 @@ fn permissions_are_missed_where_they_were() {
 }
 
 #[test]
+fn open_cluster_is_critical_if_it_is_exposed() {
+    let exposed = SafeguardRecords { exposed: true, ..dev(0) };
+    let problems = diagnosis(exposed.clone()).problems;
+    assert_eq!((&*problems[0].code, problems[0].severity()), ("permissions_off", Severity::Critical));
+
+    let accepted_absences = vec![Safeguard::Permissions.into()];
+    assert_eq!(found(SafeguardRecords { accepted_absences, ..exposed }), "");
+}
+
+#[test]
+fn live_venue_needs_backups() {
+    let live = |at_ms, jobs| found(SafeguardRecords { live: true, enforced: true, jobs, ..dev(at_ms) });
+    assert_eq!(live(BACKUP_AGE_MS_MAX, Vec::new()), "");
+    assert_eq!(live(BACKUP_AGE_MS_MAX + 1, Vec::new()), "backup_stale");
+
+    // The first backup can be a daily one.
+    assert_eq!(live(SCHEDULED_BACKUP_AGE_MS_MAX, vec![passed(JobKind::Backup, 0)]), "");
+    assert_eq!(live(SCHEDULED_BACKUP_AGE_MS_MAX + 1, vec![passed(JobKind::Backup, 0)]), "backup_stale");
+}
+
+#[test]
 fn accepted_absence_turns_problem_into_note() {
     let accepting = |safeguard: Safeguard| {
         let accepted_absences = vec![i32::from(safeguard)];

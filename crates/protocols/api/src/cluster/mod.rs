@@ -14,7 +14,7 @@ use access::{ReadScope, TokenUse};
 use client_memory::Priority;
 use consensus::environment::BoxFuture;
 use consensus::{AdminError, Build, Change, Contact, Member, Replica};
-use domain::{AccountId, Answer, Audit, Cause, NodeId, Serial, Tenure, Token, VenueId};
+use domain::{AccountId, Answer, Audit, Cause, NodeId, Serial, Tenure, VenueId};
 use tokio::sync::{Mutex, mpsc};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
@@ -31,6 +31,7 @@ use crate::write_id::WriteId;
 mod addresses;
 mod availability;
 mod decisions;
+mod founding;
 mod gateway;
 mod job;
 mod safeguards;
@@ -41,6 +42,8 @@ mod totals;
 mod trading_availability;
 mod verification;
 mod voters;
+
+pub use founding::Exposure;
 
 /// Returns the wall-clock time in milliseconds since 1970, for audit records.
 pub type WallClock = Arc<dyn Fn() -> i64 + Send + Sync>;
@@ -82,6 +85,11 @@ pub trait LocalNode: Send + Sync {
     /// Returns the name of the cluster for people, if the node's config file has one.
     fn cluster_name(&self) -> Option<String> {
         None
+    }
+
+    /// Returns what a stranger could reach through this node.
+    fn exposure(&self) -> Exposure {
+        Exposure::default()
     }
 
     /// Returns the exchanges in the node's config file.
@@ -232,23 +240,7 @@ impl ClusterService for Cluster {
     }
 
     async fn init(&self, request: Request<v1::InitRequest>) -> Result<Response<v1::InitResponse>, Status> {
-        let v1::InitRequest { members, tokens_above } = request.into_inner();
-        let members: Vec<Member> = members.into_iter().map(member_from_wire).collect();
-        if members.is_empty() {
-            return Err(Reason::Invalid.status("members: missing; a cluster needs at least one"));
-        }
-
-        // A cluster that replaces a lost one must issue greater fencing tokens than that one did.
-        let initialised = match tokens_above {
-            None => self.replica.init(&members).await,
-            Some(number) => {
-                let token = Token::from_u64(number)
-                    .ok_or_else(|| Reason::Invalid.status("tokens_above: not a valid fencing token"))?;
-                self.replica.init_above(&members, token).await
-            }
-        };
-        initialised.map_err(from_admin)?;
-        Ok(Response::new(v1::InitResponse { header: Some(local_header(&self.replica)) }))
+        self.found(request.into_inner()).await.map(Response::new)
     }
 
     async fn members(&self, _: Request<v1::MembersRequest>) -> Result<Response<v1::MembersResponse>, Status> {

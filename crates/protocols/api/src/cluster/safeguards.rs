@@ -6,12 +6,13 @@ use access::TokenUse;
 use domain::{Access, OutageCause, Safeguard, Serial, State};
 use wire::v1;
 
-use super::{decisions, job};
+use super::{Exposure, decisions, job};
 
 /// Returns the records at a wall time of this node.
 pub(super) fn records(
     state: &State,
     set_up_name: Option<String>,
+    exposure: &Exposure,
     token_uses: &BTreeMap<Serial, TokenUse>,
     now_ms: i64,
 ) -> v1::SafeguardRecords {
@@ -30,6 +31,8 @@ pub(super) fn records(
         tokens: used_tokens(state.access(), token_uses),
         accepted_absences: accepted.map(|safeguard| i32::from(to_wire(*safeguard))).collect(),
         silences: decisions::silences(state, now_ms),
+        exposed: exposure.is_exposed,
+        live: !exposure.live_venues.is_empty(),
     }
 }
 

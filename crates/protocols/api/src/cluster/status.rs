@@ -89,8 +89,9 @@ impl Cluster {
             token_uses,
             passwords,
         } = self.local.facts();
+        let exposure = self.local.exposure();
         let safeguards =
-            safeguards::records(&self.replica.local(), set_up_name, &token_uses, (self.wall_ms)());
+            safeguards::records(&self.replica.local(), set_up_name, &exposure, &token_uses, (self.wall_ms)());
         let clock =
             |(venue, ahead_ms): (VenueId, i64)| v1::ExchangeClock { venue: venue.to_string(), ahead_ms };
         let key_fault =

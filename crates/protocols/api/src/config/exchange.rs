@@ -1,4 +1,5 @@
-//! Refuses a desk that contradicts an exchange: by an unknown kind, or by the name of an asset.
+//! Refuses a desk that contradicts an exchange: by an unknown kind, or by the name of an asset. Also refuses
+//! one that would let anybody trade real money.
 //!
 //! An exchange that this node cannot ask must not keep an operator from changing the desk. The leader finds a
 //! misnamed asset later then.
@@ -8,16 +9,37 @@ use std::collections::BTreeSet;
 use domain::trading::Configuration;
 use domain::trading::account::AccountMode;
 use domain::trading::venue::{Instrument, Venue};
-use domain::{Symbol, VenueKind};
+use domain::{Safeguard, State, Symbol, VenueKind};
 use futures_util::future::join_all;
 use tokio::time::timeout;
+use tonic::Status;
 use wire::v1;
 
+use crate::cluster::Exposure;
 use crate::limits::ASSET_CHECK_TIMEOUT;
+use crate::refusal::Reason;
 use crate::venue::LocalVenues;
 
 /// The kind of a desk for the simulated exchange, which speaks the protocol of Binance Spot.
 const SIMULATED: &str = "simulated";
+
+/// Refuses the first account at a live venue while the cluster is open, unless an operator has accepted that.
+pub(super) fn require_login(state: &State, new: &Configuration, exposure: &Exposure) -> Result<(), Status> {
+    let is_meant = state.monitor().decisions().accepted_absences.contains(&Safeguard::Permissions);
+    if state.access().enforced || is_meant {
+        return Ok(());
+    }
+
+    let in_use = |desk: &Configuration, venue: &str| desk.accounts().any(|one| one.venue.as_str() == venue);
+    let is_added = |venue: &&String| in_use(new, venue) && !in_use(&state.trading().configuration, venue);
+    match exposure.live_venues.iter().find(is_added) {
+        Some(venue) => Err(Reason::Refused.status(format!(
+            "venue {venue} is live, and this cluster lets every client trade; add an admin, and run `tenure user \
+             enforce on` first (docs/security.md#enforce-permissions)"
+        ))),
+        None => Ok(()),
+    }
+}
 
 /// Returns an error for each venue to which the cluster would send orders without knowing its protocol.
 pub(super) fn unknown_kinds(new: &Configuration) -> Vec<String> {

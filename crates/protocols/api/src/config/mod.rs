@@ -167,6 +167,11 @@ impl ConfigService for Config {
             return Err(status_of_all(Reason::Invalid, &contradictions));
         }
 
+        if let Some(local) = &self.local {
+            let exposure = local.exposure();
+            self.read(|state| exchange::require_login(state, &new, &exposure)).await?.1?;
+        }
+
         let changes = current.diff(&new).iter().map(ToString::to_string).collect();
         let revision = new.revision().to_string();
         let warnings = [

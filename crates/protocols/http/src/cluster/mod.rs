@@ -50,10 +50,12 @@ pub(crate) async fn init(
         http,
         voter: true,
     };
-    let request = v1::InitRequest { members: members.into_iter().map(member).collect(), tokens_above };
-    let header = cluster.init(Request::new(request)).await.map_err(refusal)?.into_inner().header;
+    let request =
+        v1::InitRequest { members: members.into_iter().map(member).collect(), tokens_above, open: false };
+    let v1::InitResponse { header, admin_token } =
+        cluster.init(Request::new(request)).await.map_err(refusal)?.into_inner();
     let cluster_id = header.clone().unwrap_or_default().cluster_id;
-    Ok(Reply::new(header, Founded { cluster_id }))
+    Ok(Reply::new(header, Founded { cluster_id, admin_token }))
 }
 
 pub(crate) async fn add(State(cluster): State<Cluster>, Body(body): Body<MemberChange>) -> Changed {

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use access::Endpoint;
 use access::limits::FIRST_ADMINS_MAX;
+use api::cluster::Exposure;
 use consensus::FirstUsers;
 use domain::{Role, UserName};
 use serde::{Deserialize, Deserializer};
@@ -20,7 +21,8 @@ const SET_UP_PULLER: &str = "backup";
 #[serde(deny_unknown_fields, default)]
 pub struct Access {
     /// Admins of a new cluster, as `{ NAME = "SHA-256 of its access token" }`. The same on every node. The
-    /// node then needs a login from its start. An existing cluster ignores it. Default: none.
+    /// node then needs a login from its start. An existing cluster ignores it. Default: `tenure init` creates
+    /// an admin, unless the node is on plain loopback and has no live venue.
     pub first_admins: BTreeMap<String, String>,
     /// Further users of a new cluster, each with its role. The same on every node. An existing cluster
     /// ignores them.
@@ -84,6 +86,27 @@ impl Config {
             );
         }
         Ok(users)
+    }
+
+    /// Whether the node is *exposed*: it has TLS, a listener beyond loopback or a live venue. Its cluster
+    /// must demand a login.
+    pub fn is_exposed(&self) -> bool {
+        self.tls.files().is_some() || !self.is_on_loopback() || !self.live_venues().is_empty()
+    }
+
+    /// Returns the names of the venues at which the node trades real money.
+    fn live_venues(&self) -> BTreeSet<String> {
+        self.venues.iter().filter(|(_, venue)| venue.live).map(|(name, _)| name.clone()).collect()
+    }
+
+    /// Returns what a stranger could reach through this node.
+    pub(crate) fn exposure(&self) -> Exposure {
+        Exposure {
+            is_exposed: self.is_exposed(),
+            live_venues: self.live_venues(),
+            has_first_admin: !self.access.first_admins.is_empty() || !self.access.first_users.is_empty(),
+            has_redis_password: self.redis.password_file.is_some(),
+        }
     }
 
     /// Returns the host names under which a browser may reach this node: those of all listeners, and

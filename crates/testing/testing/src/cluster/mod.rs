@@ -151,6 +151,7 @@ impl Cluster {
             newest_level: self.levels.get(&id).copied().unwrap_or(FeatureLevel::NEWEST),
             pid: 0,
             first_users: self.first_users.clone(),
+            is_exposed: false,
         };
 
         let contact = member(address).contact();

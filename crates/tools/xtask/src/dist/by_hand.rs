@@ -45,11 +45,10 @@ pub(super) fn test(package: &Path) -> Result<()> {
     cluster.refuse_without_tls()?;
     cluster.renew_certificate()?;
     println!("ok: the nodes serve only clients with TLS, and a renewed certificate without a restart");
-    cluster.back_up_first()?;
     cluster.enforce_permissions()?;
     println!("ok: permissions are enforced as the documents say");
     cluster.back_up_with_token()?;
-    println!("ok: backups are made before and after permissions are enforced");
+    println!("ok: backups are made with an access token");
     cluster.drill()?;
     println!("ok: the unit of the restore drill passes with TLS and enforced permissions");
     cluster.restart_nodes()?;
@@ -92,14 +91,14 @@ impl Cluster<'_> {
                 node.run(&format!("{}tenure node check /etc/tenure/node.toml --peers", self.shell))?;
             ensure!(!printed.contains("critical") && !printed.contains("warning"), "{printed}");
         }
-        self.on_desk("tenure init")?;
+        self.on_desk("tenure init | grep --only-matching 'tenure_[0-9a-f]*' > admin.token")?;
         self.expect_health()
     }
 
     /// Checks what `tenure status` shows of the cluster, and `systemctl status` of each node.
     fn expect_health(&self) -> Result<()> {
-        self.desk_waits("tenure status | tail --lines=1", "no problems")?;
-        let status = self.on_desk("tenure status")?;
+        self.as_admin_waits("tenure status | tail --lines=1", "no problems")?;
+        let status = self.as_admin("tenure status")?;
         let expected = ["node1", "node2", "node3", "leader node", "failure tolerance 1"];
         ensure!(expected.iter().all(|text| status.contains(text)), "{status}");
 
@@ -119,7 +118,7 @@ impl Cluster<'_> {
     fn refuse_without_tls(&self) -> Result<()> {
         let printed = self.on_desk("env --unset=TENURE_TLS_AUTHORITY tenure lease list 2>&1 || true")?;
         ensure!(printed.contains("10.0.0.1:7101 accepts only connections with TLS"), "{printed}");
-        self.on_desk("tenure lease acquire first --holder bot --ttl 1s").map(drop)
+        self.as_admin("tenure lease acquire first --holder bot --ttl 1s").map(drop)
     }
 
     /// Runs the commands of "Renew certificates", which are for the first node.
@@ -134,12 +133,6 @@ impl Cluster<'_> {
         self.desk_waits(&served, &new)
     }
 
-    /// Runs the commands of "On a network share" on the first machine.
-    fn back_up_first(&self) -> Result<()> {
-        self.nodes[0].run(&self.prepare_backups(0)?)?;
-        expect_backup(self.nodes[0])
-    }
-
     /// Writes the settings for backups on the machine with this index, and returns the commands that make its
     /// first backup.
     fn prepare_backups(&self, node: usize) -> Result<String> {
@@ -148,14 +141,13 @@ impl Cluster<'_> {
         Ok(manual::blocks(BACKUPS, SHARE, "sh")?.concat())
     }
 
-    /// Runs the commands of "Enforce permissions" in one shell, and keeps the admin's token in `admin.token`.
-    /// Then a lease must need a login, and the bot's token must work only for its prefix.
+    /// Runs the commands of "Enforce permissions" in one shell. Then a lease must need a login, and the
+    /// bot's token must work only for its prefix.
     fn enforce_permissions(&self) -> Result<()> {
         let steps = manual::steps(SECURITY, "## Enforce permissions")?;
         let commands: Vec<String> = steps.into_iter().map(|step| step.command).collect();
-        let keep = "printf %s \"$TENURE_TOKEN\" > admin.token";
-        let printed = self.on_desk(&format!("{}\n{keep}", commands.join("\n")))?;
-        ensure!(printed.contains("root   admin   all     all       no        1"), "{printed}");
+        let printed = self.as_admin(&commands.join("\n"))?;
+        ensure!(printed.contains("root     admin   all     all       no        1"), "{printed}");
 
         let acquire = "tenure lease acquire --holder bot --ttl 1s";
         let printed = self.on_desk(&format!("{acquire} desk/a 2>&1 || true"))?;
@@ -172,11 +164,9 @@ impl Cluster<'_> {
         self.on_desk(&format!("export TENURE_TOKEN={}\ntenure user list", token.trim())).map(drop)
     }
 
-    /// Makes a backup on the second machine, which needs an access token by now.
+    /// Makes a backup on the second machine, which needs an access token.
     fn back_up_with_token(&self) -> Result<()> {
         let (node, back_up) = (self.nodes[1], self.prepare_backups(1)?);
-        // Beside the recent backup of the first machine it would do nothing.
-        node.run("rm -r /srv/backup/tenure")?;
         ensure!(
             node.run(&back_up).is_err(),
             "a backup without access token was made under enforced permissions"

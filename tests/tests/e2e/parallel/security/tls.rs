@@ -191,12 +191,16 @@ struct Nodes {
 }
 
 impl Nodes {
-    /// Initialises a cluster without TLS.
+    /// Initialises a cluster without TLS, which is meant to stay open.
     async fn init() -> Result<Self> {
         let (ports, place) = (Ports::claim()?, tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?);
         let nodes = node::start_all(NodeFile::three(place.path(), ports.base)).await?;
         let cli = Cli::of_nodes(&nodes);
         cli.json(&["init"]).await?;
+        wait::until(REPLACED_WITHIN, "the decision", async || {
+            cli.json(&["safeguard", "accept-absence", "permissions", "--reason", "test"]).await.map(Some)
+        })
+        .await?;
         Ok(Self { place, _ports: ports, nodes, cli })
     }
 

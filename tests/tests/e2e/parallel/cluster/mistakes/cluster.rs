@@ -45,7 +45,7 @@ impl SecuredCluster {
 
         for mut file in files {
             let password = cluster.secrets(file.id).join("password");
-            fs::write(&password, "a-long-password\n")?;
+            node::write_secret(&password, "a-long-password\n")?;
             file.settings +=
                 &format!("[raft]\nsnapshot_entries = 20\n[redis]\npassword_file = {password:?}\n");
             file.settings += &cluster
@@ -56,7 +56,7 @@ impl SecuredCluster {
             cluster.nodes.push(NodeFile { binary: binary.clone(), keeps_file: true, ..file }.start().await?);
         }
 
-        cluster.cli.json(&["init"]).await?;
+        cluster.cli.init_open().await?;
         Ok(cluster)
     }
 
