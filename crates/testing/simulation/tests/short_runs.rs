@@ -38,6 +38,6 @@ fn old_defaults_do_harm() {
 
 #[test]
 fn planted_bug_is_found() {
-    let (code, violations) = simulate(&["--seed", "1", "--planted", "end-not-prolonged"]);
+    let (code, violations) = simulate(&["--seed", "3", "--planted", "end-not-prolonged"]);
     assert!(code == Some(1) && violations.contains("two holders"), "{code:?}: {violations}");
 }

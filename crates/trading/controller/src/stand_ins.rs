@@ -22,6 +22,7 @@ impl Controller {
     pub(crate) async fn keep_standing_in(&self, handle: &AccountHandle, term: u64) {
         let mut rounds = handle.rounds();
         let mut due_since: BTreeMap<PositionKey, (StandInStep, Instant)> = BTreeMap::new();
+        let mut next_query_at = Instant::now();
         loop {
             rounds.next().await;
 
@@ -29,6 +30,7 @@ impl Controller {
             // first.
             let earlier = std::mem::take(&mut due_since);
             let mut ripe = Vec::new();
+            let mut to_resize = Vec::new();
             for (position, step) in self.due_steps(handle, term) {
                 let same = earlier.get(&position).filter(|(earlier, _)| *earlier == step);
                 let since = same.map_or_else(Instant::now, |(_, since)| *since);
@@ -37,8 +39,16 @@ impl Controller {
                 let waits = matches!(step, StandInStep::Place { .. }) && self.pause_ends_before_proof(handle);
                 if since.elapsed() >= delay(step) && !waits {
                     ripe.push((position, step));
-                } else if let StandInStep::Resize(_) = step {
-                    self.query_entries(handle, &position);
+                } else if matches!(step, StandInStep::Resize(_)) {
+                    to_resize.push(position);
+                }
+            }
+
+            // Each query wakes this loop.
+            if !to_resize.is_empty() && Instant::now() >= next_query_at {
+                next_query_at = Instant::now() + STAND_IN_DELAY / 4;
+                for position in &to_resize {
+                    self.query_entries(handle, position);
                 }
             }
 
