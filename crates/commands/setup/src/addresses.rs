@@ -43,19 +43,11 @@ pub(crate) fn run(to_move: &Move) -> Result<Report> {
     let nodes = plan(&folder, &to_move.hosts)?;
     rewrite(&mut folder, nodes)?;
 
-    let mut next = Vec::new();
-    for (name, _) in &to_move.hosts.nodes {
-        next.extend(folder.install_commands(name)?);
-        let config = folder.node_config(name)?;
-        let flags = Listener::ALL
-            .map(|listener| format!("--{} {}", listener.name(), shell::quote(&config.advertise(listener))));
-        let cluster = folder.cluster();
-        let id = config.node.id;
-        next.push(format!(
-            "tenure --context {cluster} member update {id} {}   # unless init is still to come",
-            flags.join(" ")
-        ));
-    }
+    // The nodes that stay can tell the cluster only if they are a majority.
+    let moved = Vec::from_iter(to_move.hosts.nodes.iter().map(|(name, _)| name.as_str()));
+    let keeps_quorum = moved.len() * 2 < folder.settings.nodes.len();
+    let mut next =
+        if keeps_quorum { steps_one_by_one(&folder, &moved)? } else { steps_while_stopped(&folder, &moved)? };
 
     let notes = followers(&folder, &mut next)?;
     let mut report = folder.report(notes, next);
@@ -63,6 +55,56 @@ pub(crate) fn run(to_move: &Move) -> Result<Report> {
         report.notes.push(format!("a moved node has a new certificate, for {} days", certificates::DAYS));
     }
     Ok(report)
+}
+
+/// Returns the commands that move these nodes while the others serve.
+fn steps_one_by_one(folder: &Folder, moved: &[&str]) -> Result<Vec<String>> {
+    let mut steps = Vec::new();
+    for name in moved {
+        let (cluster, update) = (folder.cluster(), member_update(folder, name)?);
+        steps.extend(folder.install_commands(name)?);
+        steps.push(on_machine(folder, name, "systemctl restart tenure")?);
+        steps.push(format!("tenure --context {cluster} {update}   # unless init is still to come"));
+    }
+    Ok(steps)
+}
+
+/// Returns the commands that write the new addresses into the data of every node.
+fn steps_while_stopped(folder: &Folder, moved: &[&str]) -> Result<Vec<String>> {
+    let mut steps = Vec::new();
+    for name in moved {
+        steps.extend(folder.install_commands(name)?);
+    }
+
+    let names = folder.node_names();
+    for name in &names {
+        steps.push(on_machine(folder, name, "systemctl stop tenure")?);
+    }
+    for name in &names {
+        for other in moved.iter().filter(|other| *other != name) {
+            let update = member_update(folder, other)?;
+            let command =
+                format!("tenure {update} --config /etc/tenure/node.toml   # unless init is still to come");
+            steps.push(on_machine(folder, name, &command)?);
+        }
+    }
+    for name in &names {
+        steps.push(on_machine(folder, name, "systemctl start tenure")?);
+    }
+    Ok(steps)
+}
+
+/// Returns the arguments of `tenure` that give a member the addresses in its config file.
+fn member_update(folder: &Folder, name: &str) -> Result<String> {
+    let config = folder.node_config(name)?;
+    let flag =
+        |listener: Listener| format!("--{} {}", listener.name(), shell::quote(&config.advertise(listener)));
+    Ok(format!("member update {} {}", config.node.id, Listener::ALL.map(flag).join(" ")))
+}
+
+fn on_machine(folder: &Folder, name: &str, command: &str) -> Result<String> {
+    let address = folder.node_config(name)?.advertise(Listener::Api);
+    Ok(format!("ssh root@{} {command}", host(&address)))
 }
 
 impl Hosts {

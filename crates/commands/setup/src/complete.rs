@@ -123,6 +123,11 @@ fn config_file(folder: &Folder, node: &NodeSettings, hashes: &FirstHashes) -> Re
         Some(other) => {
             let mut document = folder.node_file(&other)?;
             node_file::assign(&mut document, &folder.node_config(&other)?, node);
+
+            // It suits one machine, and a cluster in which all lead last takes long to elect.
+            if let Some(raft) = document.get_mut("raft").and_then(|raft| raft.as_table_like_mut()) {
+                raft.remove("leads_last");
+            }
             document
         }
         None => node_file::first(&folder.settings, node, hashes),

@@ -19,8 +19,8 @@ use crate::report::Report;
 use crate::settings::{NodeSettings, Settings};
 use crate::{complete, install, names, node_file, refusal, shell};
 
-/// Nodes of a new cluster. Three tolerate one failure.
-pub(crate) const NODES: usize = 3;
+/// Numbers of nodes in a new cluster. Three tolerate one failure, and five two.
+pub(crate) const SIZES: [usize; 2] = [3, 5];
 
 #[derive(clap::Args, Debug)]
 pub struct Create {
@@ -131,10 +131,10 @@ fn cluster_name(create: &Create) -> Result<String, Failure> {
 
 fn nodes(hosts: &Hosts) -> Result<Vec<NodeSettings>, Failure> {
     hosts.check()?;
-    if hosts.nodes.len() != NODES {
+    if !SIZES.contains(&hosts.nodes.len()) {
         let count = hosts.nodes.len();
         return Err(Failure::usage(format!(
-            "a cluster has {NODES} nodes, and {count} are named; pass --node NAME=HOST for each"
+            "a cluster has 3 or 5 nodes, and {count} are named; pass --node NAME=HOST for each"
         )));
     }
 

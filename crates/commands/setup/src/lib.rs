@@ -50,7 +50,7 @@ pub use first_desk::first_desk;
 
 #[derive(Subcommand, Debug)]
 pub enum SetupCommand {
-    /// Write a folder for each of three nodes and one for the operator: config files, certificates,
+    /// Write a folder for each of three or five nodes and one for the operator: config files, certificates,
     /// passwords, the first admins.
     Create(create::Create),
     /// Put a folder in place on this machine, check it, and start its services. Never restarts a running
@@ -61,6 +61,8 @@ pub enum SetupCommand {
     Account(account::Account),
     /// Add a bot to the running cluster, and write a folder with its token and its systemd unit.
     Bot(bot::Bot),
+    /// Do the same for a program that does not trade, and must run on one machine at a time.
+    Service(bot::Service),
     /// Add, replace or remove receivers of notifications.
     Notify(receivers::Notify),
     /// Issue new certificates for all nodes, with the same keys and the same CA.
@@ -84,6 +86,7 @@ pub fn run(command: &SetupCommand, format: Format) -> Result<()> {
         SetupCommand::Install(install) => install::run(install, format),
         SetupCommand::Account(account) => account::run(account, format),
         SetupCommand::Bot(bot) => bot::run(bot, format),
+        SetupCommand::Service(service) => bot::run(&service.into(), format),
         SetupCommand::Notify(notify) => receivers::run(notify)?.print(format),
         SetupCommand::Renew(renew) => certificates::renew(renew)?.print(format),
         SetupCommand::Rotate(rotate) => rotate::run(rotate)?.print(format),

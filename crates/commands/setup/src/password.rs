@@ -115,7 +115,7 @@ fn withdraw_old(folder: &Folder) -> Result<String> {
         folder.remove(Path::new(&node).join(OLD_REDIS_PASSWORD))?;
     }
     folder.remove(secret(OLD_REDIS_PASSWORD))?;
-    Ok("a node refuses the old password once it has this folder; open connections stay".into())
+    Ok("a node refuses the old password once it has this folder, and ends the connections that use it".into())
 }
 
 /// Edits the sections of a node's file that use the folder's password.

@@ -11,8 +11,6 @@ use crate::folder::AUTHORITY_CERTIFICATE;
 use crate::install::{Directory, File, Installation, Machine, OnChange, Owner, Source, UNITS, Unit};
 use crate::names;
 
-const UNIT_MODE: u32 = 0o644;
-
 pub(crate) fn installation(source: &Source, machine: &Machine) -> Result<Installation> {
     let bot = &source.manifest.name;
     names::check("the bot's name", bot)?;
@@ -38,7 +36,7 @@ pub(crate) fn installation(source: &Source, machine: &Machine) -> Result<Install
             file(directory.join(TOKEN), source.read(TOKEN)?, PRIVATE_FILE),
             file(directory.join(AUTHORITY_CERTIFICATE), source.read(AUTHORITY_CERTIFICATE)?, PRIVATE_FILE),
             file(directory.join("bot.env"), endpoints, PRIVATE_FILE),
-            file(Path::new(UNITS).join(&unit), source.read(&unit)?, UNIT_MODE),
+            file(Path::new(UNITS).join(&unit), source.read(&unit)?, PRIVATE_FILE),
         ],
         home: directory.clone(),
         directories: vec![Directory { path: directory, owner: Owner::ROOT, mode: PRIVATE_DIRECTORY }],

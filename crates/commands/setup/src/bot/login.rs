@@ -31,7 +31,7 @@ impl<'a> Login<'a> {
             let scope = user.scope.clone().unwrap_or_default();
             user.role() == v1::UserRole::Trader
                 && scope.lease_prefixes.contains(&bot.name)
-                && scope.accounts.contains(&bot.account)
+                && bot.account.as_ref().is_none_or(|account| scope.accounts.contains(account))
         };
         if cluster.user(&bot.name).is_some_and(|user| !is_this_bot(user)) {
             let message =
@@ -47,13 +47,15 @@ impl<'a> Login<'a> {
     /// Adds what is missing of user and token, and returns the descriptions of these changes.
     pub(super) async fn create(self, directory: &Path) -> Result<Vec<String>> {
         let name = &self.bot.name;
-        let account = &self.bot.account;
         let mut changes = Vec::new();
         if self.cluster.user(name).is_none() {
             self.cluster.add_user(self.new_user()).await?;
-            changes.push(format!(
-                "the new user {name} may trade with the lease {name} on the account {account}"
-            ));
+            changes.push(match &self.bot.account {
+                Some(account) => {
+                    format!("the new user {name} may trade with the lease {name} on the account {account}")
+                }
+                None => format!("the new user {name} may hold the lease {name}"),
+            });
         }
 
         let file = directory.join(TOKEN);
@@ -86,7 +88,7 @@ impl<'a> Login<'a> {
         let Bot { name, account, .. } = self.bot;
         let scope = v1::AccessScope {
             lease_prefixes: vec![name.clone()],
-            accounts: vec![account.clone()],
+            accounts: Vec::from_iter(account.clone()),
             all_accounts: false,
         };
         let role = v1::UserRole::Trader.into();

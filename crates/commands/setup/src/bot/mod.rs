@@ -3,12 +3,14 @@
 //!
 //! User, strategy and lease have the bot's name. It checks everything before its first change, and a repeated
 //! run completes an interrupted one. In reading order:
-//! * `strategy`: the change of the desk; `login`: the user and the token;
+//! * `strategy`: the change of the desk; `service`: a program that has an election instead;
+//! * `login`: the user and the token;
 //! * `unit`: the systemd unit; `install`: the bot's files on a machine.
 
 mod install;
 mod login;
 mod program;
+mod service;
 mod strategy;
 pub(crate) mod unit;
 
@@ -24,6 +26,8 @@ use tenure_client::{TTL_MIN, WATCHDOG_MIN};
 
 pub(crate) use self::install::installation;
 use self::login::Login;
+use self::service::Election;
+pub(crate) use self::service::Service;
 use self::strategy::Strategy;
 pub(crate) use self::unit::name as unit_name;
 use crate::folder::{BOTS, Folder};
@@ -42,8 +46,8 @@ pub struct Bot {
     /// Name of the bot, and of its user, strategy and lease.
     name: String,
     /// Account on which it trades.
-    #[arg(long)]
-    account: String,
+    #[arg(long, required = true)]
+    account: Option<String>,
     /// Person responsible for its orders. Default: the name of the bot.
     #[arg(long)]
     trader: Option<String>,
@@ -84,6 +88,12 @@ struct Settings {
     command: Vec<String>,
 }
 
+/// The record in the cluster that gives a lease its room, its history and its problems.
+enum Purpose<'a> {
+    Trading(Box<Strategy<'a>>),
+    Service(Election<'a>),
+}
+
 pub(crate) fn run(bot: &Bot, format: Format) -> Result<()> {
     bot.check()?;
     let folder = Folder::open(&bot.directory)?;
@@ -91,10 +101,18 @@ pub(crate) fn run(bot: &Bot, format: Format) -> Result<()> {
 
     let mut notes = block_on(async {
         let client = folder.client()?;
-        let strategy = Strategy::check(&folder, &client, bot).await?;
+        let purpose = match &bot.account {
+            Some(account) => {
+                Purpose::Trading(Box::new(Strategy::check(&folder, &client, bot, account).await?))
+            }
+            None => Purpose::Service(Election::check(&folder, &client, bot).await?),
+        };
         let login = Login::check(&folder, &client, bot).await?;
 
-        let mut changes = strategy.apply().await?;
+        let mut changes = match purpose {
+            Purpose::Trading(strategy) => strategy.apply().await?,
+            Purpose::Service(election) => election.declare().await?,
+        };
         changes.extend(login.create(&directory).await?);
         Ok(changes)
     })?;
@@ -108,7 +126,7 @@ pub(crate) fn run(bot: &Bot, format: Format) -> Result<()> {
     seal(&folder, &bot.name, bot.command.clone())?;
 
     notes.push(format!(
-        "install it on two machines: the first holds the lease {} and trades, and the second is the standby",
+        "install it on two machines: the first holds the lease {} and works, and the second is the standby",
         bot.name
     ));
     notes.extend(bot.advice());
@@ -174,13 +192,14 @@ impl Bot {
     /// Returns whether `tenure run` can choose the flags. It runs on the bot's machines, which have the bot's
     /// configuration. Behind a wrapper script it could not find that of Freqtrade.
     fn is_known(&self) -> bool {
-        !self.own_lease
+        self.account.is_some()
+            && !self.own_lease
             && (Preset::recognise(&self.command).is_some() || self.preset == Some(Preset::Nautilus))
     }
 
     /// Returns the command that the unit runs.
     fn command_line(&self) -> Vec<String> {
-        let Self { name, account, .. } = self;
+        let (name, account) = (&self.name, self.account.as_deref().unwrap_or_default());
         let ttl = format!("--ttl {}ms", self.ttl.as_millis());
 
         // systemd reads its own prefixes in the first word, and refuses some characters there.
@@ -240,7 +259,7 @@ impl Bot {
 
     /// Returns the reason of its changes, for the audit history.
     fn reason(&self) -> String {
-        format!("setup bot {}", self.name)
+        format!("setup {} {}", if self.account.is_some() { "bot" } else { "service" }, self.name)
     }
 }
 

@@ -26,12 +26,17 @@ pub(super) struct Strategy<'a> {
 
 impl<'a> Strategy<'a> {
     /// Finds the change, and lets the cluster check it.
-    pub(super) async fn check(folder: &'a Folder, client: &'a Client, bot: &Bot) -> Result<Self> {
+    pub(super) async fn check(
+        folder: &'a Folder,
+        client: &'a Client,
+        bot: &Bot,
+        account: &str,
+    ) -> Result<Self> {
         let path = folder.path(desk_file::NAME);
         let mut file = DeskFile::open(path.display().to_string(), folder.read(desk_file::NAME)?)?;
-        if file.account(&bot.account).is_none() {
-            let next = format!("tenure setup account {} {} …", shell::path(folder.directory()), bot.account);
-            return Err(not_found(format!("{} has no account {}", path.display(), bot.account), &next));
+        if file.account(account).is_none() {
+            let next = format!("tenure setup account {} {} …", shell::path(folder.directory()), account);
+            return Err(not_found(format!("{} has no account {}", path.display(), account), &next));
         }
 
         let context = format!("tenure --context {}", folder.cluster());
@@ -43,19 +48,19 @@ impl<'a> Strategy<'a> {
             }
         };
         let mut desk = shown.configuration.unwrap_or_default();
-        if !desk.accounts.iter().any(|account| account.id == bot.account) {
+        if !desk.accounts.iter().any(|known| known.id == account) {
             let next = format!("{context} desk apply {} --reason WHY", shell::path(&path));
-            return Err(not_found(format!("the cluster's desk has no account {} yet", bot.account), &next));
+            return Err(not_found(format!("the cluster's desk has no account {} yet", account), &next));
         }
 
         for strategy in desk.strategies.iter().chain(file.strategies()) {
-            check_compatible(strategy, bot)?;
+            check_compatible(strategy, bot, account)?;
         }
 
         // A strategy that the cluster has can lack only its standby. A new one is added to the file, unless
         // the file has it already.
         let mut notes = vec![format!("the desk has the new strategy {}", bot.name)];
-        let has_new_standby = file.add_bot_settings(&bot.name, &bot.account)?;
+        let has_new_standby = file.add_bot_settings(&bot.name, account)?;
         if let Some(strategy) = desk.strategies.iter_mut().find(|strategy| strategy.id == bot.name) {
             // The cluster follows only a `standbys_min` that this run has added to the file, and only from 0.
             if !has_new_standby || strategy.standbys_min > 0 {
@@ -70,12 +75,12 @@ impl<'a> Strategy<'a> {
                 notes.push(format!("it also has cancel_after_lease_loss_ms = {delay_ms}"));
             }
         } else if file.strategy(&bot.name).is_none() {
-            file.add_bot(&bot.name, &bot.account)?;
+            file.add_bot(&bot.name, account)?;
         }
 
         // Only this strategy is copied from the file, so its other edits stay unapplied.
         if !desk.strategies.iter().any(|strategy| strategy.id == bot.name) {
-            check_owner(&desk, &file, bot)?;
+            check_owner(&desk, &file, bot, account)?;
             desk.strategies.extend(file.strategy(&bot.name).cloned());
         }
 
@@ -111,10 +116,10 @@ impl<'a> Strategy<'a> {
 }
 
 /// Refuses a bot that does not fit a strategy of its name, or that has the lease of another one.
-fn check_compatible(strategy: &v1::Strategy, bot: &Bot) -> Result<()> {
+fn check_compatible(strategy: &v1::Strategy, bot: &Bot, account: &str) -> Result<()> {
     let v1::Strategy { id, lease, accounts, .. } = strategy;
     if *id == bot.name {
-        if *lease == bot.name && accounts.contains(&bot.account) {
+        if *lease == bot.name && accounts.iter().any(|id| id == account) {
             return Ok(());
         }
         let message = format!(
@@ -134,18 +139,15 @@ fn check_compatible(strategy: &v1::Strategy, bot: &Bot) -> Result<()> {
 }
 
 /// Refuses a bot for all symbols of a futures account, if some of them have an owner.
-fn check_owner(desk: &v1::Configuration, file: &DeskFile, bot: &Bot) -> Result<()> {
-    let is_futures =
-        desk.accounts.iter().any(|account| account.id == bot.account && account.futures.is_some());
+fn check_owner(desk: &v1::Configuration, file: &DeskFile, bot: &Bot, account: &str) -> Result<()> {
+    let is_futures = desk.accounts.iter().any(|known| known.id == account && known.futures.is_some());
     // A strategy without a list of symbols trades all of them.
     let wants_all = file.strategy(&bot.name).is_some_and(|strategy| strategy.symbols.is_empty());
-    let owner = desk.strategies.iter().find(|strategy| strategy.accounts.contains(&bot.account));
+    let owner = desk.strategies.iter().find(|strategy| strategy.accounts.iter().any(|id| id == account));
     let Some(v1::Strategy { id, .. }) = owner.filter(|_| is_futures && wants_all) else { return Ok(()) };
 
-    let message = format!(
-        "each symbol of the futures account {} belongs to one strategy, and {id} has some",
-        bot.account
-    );
+    let message =
+        format!("each symbol of the futures account {} belongs to one strategy, and {id} has some", account);
     let next =
         format!("name the bot {id}, or give each strategy its own `symbols` in the desk file, and apply it");
     Err(conflict(message, &next))

@@ -18,7 +18,7 @@ use tenure_client::Client;
 use wire::v1;
 
 use self::parts::Part;
-use crate::create::NODES;
+use crate::create::SIZES;
 use crate::folder::{ADMIN_TOKEN, AUTHORITY_CERTIFICATE, BACKUP_TOKEN, Folder, NODE_FILE, OPERATOR};
 use crate::manifest::Kind;
 use crate::report::Report;
@@ -141,8 +141,14 @@ fn write(folder: &mut Folder, parts: &[Part], rebuild: &Rebuild) -> Result<Vec<S
     }
 
     notes.extend(write_authority(folder, parts, rebuild.ca_key.as_deref())?);
-    if folder.settings.nodes.len() < NODES {
-        notes.extend(add_missing_nodes(folder)?);
+    match add_missing_nodes(folder) {
+        Ok(added) => notes.extend(added),
+        // The cluster may be down, and no copy tells its size.
+        Err(_) if SIZES.contains(&folder.settings.nodes.len()) => notes.push(format!(
+            "the cluster has not listed its members, so the folder has only the nodes of the copies: {}",
+            folder.node_names().join(", ")
+        )),
+        Err(error) => return Err(error),
     }
 
     complete::files(folder)?;

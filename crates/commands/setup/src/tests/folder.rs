@@ -38,7 +38,7 @@ fn wrong_arguments_write_nothing() {
     let desk = Desk::empty();
     let two = "create DIR --node a=10.0.0.1 --node b=10.0.0.2";
     for (more, cause) in [
-        ("", "a cluster has 3 nodes, and 2"),
+        ("", "a cluster has 3 or 5 nodes, and 2"),
         ("--node c=10.0.0.3 --node d=10.0.0.4", "and 4"),
         ("--node A=10.0.0.3", "twice"),
         ("--node c=10.0.0.2", "both have the address"),
@@ -237,4 +237,23 @@ fn replacement_names_old_data() {
 
     let notes = desk.run("replace DIR --all-lost --yes").unwrap().notes;
     assert_has(&notes.join("\n"), "c/data has the data of node 5");
+}
+
+#[test]
+fn move_of_a_majority_needs_stopped_nodes() {
+    let desk = Desk::created();
+    let count = |steps: &[String], text| steps.iter().filter(|step| step.contains(text)).count();
+
+    let one = desk.run("move DIR --node a=NET.4").unwrap().next;
+    assert_eq!(
+        [count(&one, "systemctl restart"), count(&one, "member update"), count(&one, "--config")],
+        [1, 1, 0]
+    );
+
+    // The node that stays learns both addresses, and each of the others one.
+    let two = desk.run("move DIR --node b=NET.5 --node c=NET.6").unwrap().next;
+    assert_eq!(
+        [count(&two, "systemctl stop"), count(&two, "member update"), count(&two, "--config")],
+        [3, 4, 4]
+    );
 }

@@ -93,7 +93,10 @@ fn peers_get_authority_before_move() {
     rebuild(&desk, &hosts, "").unwrap();
 
     let next = desk.run("move DIR --node a=NET.4").unwrap().next;
-    let nodes = next.iter().filter_map(|command| command.strip_prefix("ssh ")?.rsplit(' ').next());
+    let nodes = next
+        .iter()
+        .filter_map(|command| command.strip_prefix("ssh ")?.split_once("setup install "))
+        .map(|(_, node)| node);
     assert_eq!(Vec::from_iter(nodes), ["b", "c", "a"]);
 }
 

@@ -46,9 +46,19 @@ fn account_and_bot_lead_to_order() {
             key_file.display()
         );
 
+        // A key that can withdraw is refused.
+        let allow_withdrawals = async |is_allowed: bool| {
+            let permission =
+                serde_json::json!({"account": identity["accounts"][1]["account"], "withdrawals": is_allowed});
+            exchange.control().post("/keys", &permission).await.map(drop)
+        };
+        save_key(1)?;
+        allow_withdrawals(true).await?;
+        refuses(&plain, &words(&format!("{account} BTCUSDT")), 6, "KEY_WITHDRAWS").await?;
+        allow_withdrawals(false).await?;
+
         // A wrong symbol must leave no file. A repetition changes nothing, and the key of another account is
         // a conflict.
-        save_key(1)?;
         refuses(&plain, &words(&format!("{account} NOSUCH")), 3, "UNKNOWN_NAME").await?;
         ensure!(!desk_file.exists() && !desk.join("a/keys").exists());
         let account = format!("{account} BTCUSDT");
@@ -75,7 +85,18 @@ fn account_and_bot_lead_to_order() {
         succeeds(&admin, &apply).await?;
         succeeds(&plain, &bot).await?;
         ensure!(succeeds(&plain, &bot).await?["changed"] == false);
-        refuses(&plain, &words(&bot.join(" ").replace(" grid ", " grid2 ")), 6, "CONFLICT").await?;
+        refuses(&plain, &words(&bot.join(" ").replace(" grid ", " grid- ")), 2, "USAGE").await?;
+        succeeds(&plain, &words(&bot.join(" ").replace(" grid ", " grid2 "))).await?;
+
+        // A service gets an election, and a user without an account.
+        let service = format!("setup service {folder} cron -- /bin/true");
+        refuses(&plain, &words(&service.replace(" cron ", " grid ")), 6, "CONFLICT").await?;
+        succeeds(&plain, &words(&service)).await?;
+        ensure!(succeeds(&plain, &words(&service)).await?["changed"] == false);
+        ensure!(succeeds(&admin, &["election", "list"]).await?[0]["name"] == "cron");
+        let cron = login("bots/cron/token")?;
+        succeeds(&cron, &words("lease acquire cron --holder h --ttl 1h --take-over")).await?;
+        refuses(&cron, &words("order list --account main"), 4, "ACCESS_DENIED").await?;
 
         // A run that is killed after the token was issued leaves it pending.
         fs::rename(desk.join("bots/grid/token"), desk.join("bots/grid/token.pending"))?;
@@ -96,7 +117,10 @@ fn account_and_bot_lead_to_order() {
         refuses(&revoked, &["lease", "list"], 4, "LOGIN_REQUIRED").await?;
 
         let grid = login("bots/grid/token")?;
-        refuses(&grid, &words("lease acquire manual --holder h --ttl 1s"), 4, "ACCESS_DENIED").await?;
+        for lease in ["manual", "grid2"] {
+            refuses(&grid, &words(&format!("lease acquire {lease} --holder h --ttl 1s")), 4, "ACCESS_DENIED")
+                .await?;
+        }
         let acquire = words("lease acquire grid --holder h --ttl 1h --take-over");
         let token = succeeds(&grid, &acquire).await?["token"].as_u64().context("a grant has a token")?;
         let names = format!("--account main --strategy grid --trader ann --lease grid --token {token}");
