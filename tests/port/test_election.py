@@ -24,6 +24,7 @@ SECTIONS = {part.split("\n")[0]: part for part in MANUAL.split("\n## ")}
 NODES = (1, 2, 3)
 COMMANDS_TO_LEADER_MAX = 8
 TIMEOUT_S = 60
+SILENCE_S = 15
 SMALL_LOG = '\n[log]\nsegment = "16MiB"\nreserve = "64MiB"\n'
 
 
@@ -56,6 +57,7 @@ class Election(unittest.TestCase):
             self.assertIn("bot-1", output)
         self.shell("tenure --context locks backup run backups")
 
+        self.silence_leader()
         self.rotate_password()
         self.end_processes()
         for node in NODES:
@@ -65,6 +67,15 @@ class Election(unittest.TestCase):
         self.start_bot("bot-3")
         self.assertGreater(self.token_of("bot-3"), 2)
         self.assertEqual(self.history(), [("bot-1", "recovery"), ("bot-3", None)])
+
+    def silence_leader(self) -> None:
+        """The bot keeps its lock of 10 s while the leader's machine, which has its first Sentinel, is silent for longer."""
+        self.shell("tenure --context locks leader transfer --to 1 --yes")
+        self.nodes[1].send_signal(signal.SIGSTOP)
+        with self.assertRaises(subprocess.TimeoutExpired):
+            self.bots["bot-1"].wait(SILENCE_S)
+        self.assertEqual(self.history(), [("bot-1", None)])
+        self.nodes[1].send_signal(signal.SIGCONT)
 
     def rotate_password(self) -> None:
         """The first bot leads through the first step. Its standby has the new password, and leads through the second."""

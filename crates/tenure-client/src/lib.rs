@@ -44,4 +44,4 @@ pub use requests::order_key;
 pub use tenure_proto::level::{FUTURES_ORDERS_LEVEL, ORDER_OPTIONS_LEVEL, PROTECTION_LEVEL, STATE_LEVEL};
 pub use tenure_proto::{Cause, Reason, v1};
 pub use tonic;
-pub use watch::{LeaseWatch, OrderWatch};
+pub use watch::{HolderWatch, LeaseWatch, OrderWatch};

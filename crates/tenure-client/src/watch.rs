@@ -3,7 +3,7 @@
 //! A watch has connections of its own, with keepalives: a silent node is noticed, and a slow reader delays no
 //! other call. Only a refusal of the request ends it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use tokio::time::{sleep, timeout};
@@ -65,6 +65,23 @@ impl Client {
     pub async fn watch_lease(&self, name: &str) -> Result<LeaseWatch, Error> {
         LeaseWatch::open(self.with_keepalive().nodes, name).await
     }
+
+    /// Watches the holders of all leases whose names begin with `prefix`. The watch begins after the sequence
+    /// number `after`, or else now. Fails if no node accepts it, or if changes after that number are lost.
+    pub async fn watch_holders(&self, prefix: &str, after: Option<u64>) -> Result<HolderWatch, Error> {
+        let request = v1::WatchRequest {
+            prefix: Some(prefix.into()),
+            after_serial: after,
+            progress: true,
+            name: String::new(),
+        };
+        let stream = Resuming::open(self.with_keepalive().nodes, request).await?;
+
+        // The first message fixes the start, so that a watch that breaks early misses nothing.
+        let mut watch = HolderWatch { stream, unread: VecDeque::new() };
+        watch.receive().await?;
+        Ok(watch)
+    }
 }
 
 /// Changes of orders, in their order, none of them twice. An order that changes twice quickly may appear only
@@ -105,8 +122,8 @@ impl OrderWatch {
     }
 }
 
-/// The present state of a lease, then each change of its holder or token. Of the changes during a failover
-/// only the last appears.
+/// The present state of a lease, then its latest state whenever holder or token have changed. It can skip a
+/// short grant; [`HolderWatch`] does not.
 pub struct LeaseWatch {
     stream: Resuming<v1::WatchRequest>,
     /// Holder and token that were returned last. A reopened watch begins with the present state again.
@@ -116,7 +133,8 @@ pub struct LeaseWatch {
 impl LeaseWatch {
     pub(crate) async fn open(nodes: Arc<Nodes>, name: &str) -> Result<Self, Error> {
         Ok(Self {
-            stream: Resuming::open(nodes, v1::WatchRequest { name: name.into(), progress: false }).await?,
+            stream: Resuming::open(nodes, v1::WatchRequest { name: name.into(), ..Default::default() })
+                .await?,
             returned: None,
         })
     }
@@ -136,6 +154,36 @@ impl LeaseWatch {
     /// As [`OrderWatch::on_outage`].
     pub fn on_outage(&mut self, report: impl FnMut(&Error) + Send + 'static) {
         self.stream.on_outage = Box::new(report);
+    }
+}
+
+/// Every change of holder, in their order, none of them twice.
+pub struct HolderWatch {
+    stream: Resuming<v1::WatchRequest>,
+    unread: VecDeque<v1::HolderChange>,
+}
+
+impl HolderWatch {
+    /// Waits for the next change, through any failures of nodes. Fails if changes are lost. Cancel safe.
+    pub async fn message(&mut self) -> Result<v1::HolderChange, Error> {
+        loop {
+            match self.unread.pop_front() {
+                Some(change) => return Ok(change),
+                None => self.receive().await?,
+            }
+        }
+    }
+
+    /// As [`OrderWatch::on_outage`].
+    pub fn on_outage(&mut self, report: impl FnMut(&Error) + Send + 'static) {
+        self.stream.on_outage = Box::new(report);
+    }
+
+    async fn receive(&mut self) -> Result<(), Error> {
+        let v1::WatchResponse { header, changes, .. } = self.stream.message().await?;
+        self.stream.request.after_serial = Some(header.unwrap_or_default().serial);
+        self.unread.extend(changes);
+        Ok(())
     }
 }
 
@@ -229,6 +277,7 @@ impl<R: Watched> Resuming<R> {
     /// endpoint in `unreachable`.
     async fn reopen(&mut self) -> Result<(), Error> {
         let mut last_error = Error::no_endpoints();
+        let mut missed = None;
         let mut unasked: Vec<usize> = self.nodes.turns().collect();
         while let Some(&first) = unasked.first() {
             // The caller can cancel this future at either await. So each node is marked as failed before it
@@ -245,13 +294,18 @@ impl<R: Watched> Resuming<R> {
                     self.open = Some((stream.into_inner(), index));
                     return Ok(());
                 }
+                // A node that has run for longer may still have the changes that this one lacks.
+                Ok(Err(status)) if tenure_proto::reason_of(&status) == Some(Reason::NotFound) => {
+                    missed = Some(status);
+                    continue;
+                }
                 Ok(Err(status)) if !is_transient(&status) => return Err(status.into()),
                 Ok(Err(status)) => status,
                 Err(_) => Status::deadline_exceeded("timeout: no answer"),
             };
             last_error = Error::NotExecuted { status, unreachable: Some(address) };
         }
-        Err(last_error)
+        Err(missed.map_or(last_error, Error::from))
     }
 }
 

@@ -1,4 +1,5 @@
-//! Signals that only the program gives a meaning, such as that of a log rotation. They never end `lease exec`.
+//! Signals that only the program gives a meaning, such as that of a log rotation. They never end `lease
+//! exec`.
 
 use std::io;
 

@@ -417,3 +417,7 @@ pub const STATE_ROOM_FACTOR: usize = 2;
 /// The same factor for a bot's stops. It is the larger one, so that a bot's saves leave room for its next
 /// stop.
 pub const STOP_ROOM_FACTOR: usize = 4;
+
+/// Time without a leader after which a node that leads last stands for election. The others have had several
+/// turns by then.
+pub const LAST_RESORT_DELAY: Duration = Duration::from_secs(5);

@@ -37,6 +37,8 @@ pub struct Options {
     /// Whether the node serves no client while it catches up with a cluster that it joins. First users imply
     /// it.
     pub is_exposed: bool,
+    /// Whether this node leads only while no other can.
+    pub leads_last: bool,
 }
 
 /// Timeouts that detect a failed leader. A follower suspects it after six heartbeats of silence. Unless a

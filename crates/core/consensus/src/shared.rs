@@ -192,13 +192,15 @@ impl Shared {
     ) -> Arc<Self> {
         let Origin { cluster_id, replaced, fault, moved } = origin;
         let cluster_id = cluster_id.map_or_else(OnceLock::new, OnceLock::from);
+        let mut empty_state = State::default();
+        empty_state.keep_holder_changes();
 
         Arc::new(Self {
             node,
             life: environment.random.u64(),
             cluster_id,
             contact,
-            state: RwLock::default(),
+            state: RwLock::new(empty_state),
             membership: RwLock::default(),
             applied: watch::Sender::default(),
             last_batch: Mutex::default(),

@@ -15,6 +15,7 @@ pub fn safeguard_name(safeguard: Safeguard) -> &'static str {
         Safeguard::FailoverDrill => "failover-drill",
         Safeguard::RestoreDrill => "restore-drill",
         Safeguard::Permissions => "permissions",
+        Safeguard::Alerts => "alerts",
         Safeguard::Unspecified => "unspecified",
     }
 }

@@ -71,6 +71,7 @@ codes! {
     DrillOverdue => "drill_overdue",
     DrillFailed => "drill_failed",
     PermissionsOff => "permissions_off",
+    AlertsOff => "alerts_off",
     SecretReadable => "secret_readable",
     KeyWithdraws => "key_withdraws",
     TokenExpiring => "token_expiring",

@@ -1,8 +1,8 @@
-//! The problems of safeguards that a cluster lacks: backups, drills and enforced permissions.
+//! The problems of safeguards that a cluster lacks: backups, drills, enforced permissions and alerts.
 //!
 //! A safeguard is *expected* if set-up has installed it, or if the log shows it: a job has recurred, or
-//! permissions were enforced. Permissions are also expected of an exposed node, and backups with a live
-//! venue. Any other cluster, such as that of `tenure dev`, must stay green.
+//! permissions were enforced. Permissions are also expected of an exposed node, and backups and alerts with a
+//! live venue. Any other cluster, such as that of `tenure dev`, must stay green.
 
 use text::rfc3339_clamped;
 use wire::v1::{self, JobKind, Problem, Safeguard};
@@ -22,6 +22,8 @@ struct Safeguards<'a> {
     is_exposed: bool,
     /// Whether a node has a live venue.
     is_live: bool,
+    /// Whether no node has a receiver or a scraper.
+    is_unheard: bool,
 }
 
 /// Returns at most one problem for each safeguard whose absence no operator has accepted.
@@ -34,6 +36,7 @@ pub(crate) fn problems(survey: &Survey, view: &v1::Diagnosis) -> Vec<Problem> {
         has_quorum: view.leader.is_some(),
         is_exposed: survey.all_safeguards().any(|of_node| of_node.exposed),
         is_live: survey.all_safeguards().any(|of_node| of_node.live),
+        is_unheard: survey.all_safeguards().all(|of_node| of_node.unheard),
     };
 
     let found = [
@@ -41,6 +44,7 @@ pub(crate) fn problems(survey: &Survey, view: &v1::Diagnosis) -> Vec<Problem> {
         (Safeguard::RestoreDrill, safeguards.restore_drill()),
         (Safeguard::FailoverDrill, safeguards.failover_drill()),
         (Safeguard::Permissions, safeguards.permissions()),
+        (Safeguard::Alerts, safeguards.alerts()),
     ];
     let reported = found.into_iter().filter(|(safeguard, _)| !safeguards.is_accepted(*safeguard));
     reported.filter_map(|(_, problem)| problem).collect()
@@ -144,14 +148,25 @@ impl Safeguards<'_> {
             return None;
         }
 
-        let what = "permissions are switched off: every client can trade, and change the cluster";
-        let next = or_accept("tenure user enforce on --reason WHY", Safeguard::Permissions);
+        // A cluster that has always been open lacks the users too.
+        let (state, enforce) = match since_unix_ms.is_some() || self.set_up_name.is_some() {
+            true => ("switched off", "tenure user enforce on --reason WHY"),
+            false => ("not enforced", "give each client a login, by docs/security.md#enforce-permissions"),
+        };
+        let what = format!("permissions are {state}: every client can trade, and change the cluster");
+        let next = or_accept(enforce, Safeguard::Permissions);
         let problem = if self.is_exposed {
             Code::PermissionsOff.critical(what, next)
         } else {
             Code::PermissionsOff.warning(what, next)
         };
         Some(Problem { since_unix_ms, ..problem })
+    }
+
+    fn alerts(&self) -> Option<Problem> {
+        let what = "no problem reaches a person: there is no receiver, and nobody reads the metrics";
+        let next = or_accept("tenure setup notify DIR KIND=FILE", Safeguard::Alerts);
+        (self.is_live && self.is_unheard).then(|| Code::AlertsOff.warning(what, next))
     }
 
     /// Describes the time without a passed job, if it exceeds `age_ms_max`.

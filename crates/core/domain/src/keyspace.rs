@@ -29,6 +29,7 @@ mod blocks;
 mod counters;
 mod expiry;
 pub mod hash;
+pub mod holders;
 pub mod index_range;
 pub mod insertion_order_map;
 mod leases;
@@ -85,6 +86,13 @@ impl Entry {
     /// Returns the key as a lease at the log time `now`. Refuses other types than strings.
     pub fn lease(&self, now: LogTime) -> Result<Lease, Refusal> {
         let holder = self.value.string()?.clone();
+        let Self { token, ttl_ms, .. } = *self;
+        Ok(Lease { holder, token, ttl_ms, remaining_ms: self.remaining_ms(now) })
+    }
+
+    /// Does the same for a reader, who also sees a lock that is a hash.
+    pub fn shown_lease(&self, now: LogTime) -> Result<Lease, Refusal> {
+        let holder = self.holder().ok_or(Refusal::WrongKind)?;
         let Self { token, ttl_ms, .. } = *self;
         Ok(Lease { holder, token, ttl_ms, remaining_ms: self.remaining_ms(now) })
     }
@@ -148,6 +156,8 @@ pub struct Keyspace {
     touched: ChangeTracker<Key>,
     /// Keyspace notifications and published messages.
     events: Events,
+    /// `None` unless a node serves watches from this state.
+    holder_changes: Option<holders::HolderChanges>,
     /// Shared with the edges, which keep some users from the desk's leases.
     reserved: Arc<ReservedKeys>,
     /// Number of them that exist.
@@ -205,6 +215,8 @@ impl Keyspace {
             self.scan_order.insert(&key);
         }
 
+        self.note_holder(entry.revision, &key, before.as_ref(), Some(&entry));
+
         // A renewal keeps the token, and so is no change of a lease.
         if before.is_none_or(|before| before.token != entry.token) && self.reserved.contains(&key) {
             self.changed_reserved.insert(key.clone());
@@ -232,6 +244,7 @@ impl Keyspace {
     /// Removes a key without an event, and returns its entry.
     fn remove(&mut self, serial: Serial, key: &Key) -> Option<Entry> {
         let entry = self.take_out(key)?;
+        self.note_holder(serial, key, Some(&entry), None);
         if self.reserved.contains(key) {
             self.changed_reserved.insert(key.clone());
             self.reserved_count -= 1;

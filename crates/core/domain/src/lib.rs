@@ -86,6 +86,7 @@ pub use image::{Image, StateSnapshot};
 pub use key::Key;
 pub use keyspace::alteration::Alteration;
 pub use keyspace::hash::{Hash, HashChange};
+pub use keyspace::holders::HolderChange;
 pub use keyspace::list::{List, ListChange, Side};
 pub use keyspace::options::{ExpireCondition, Expiry, SetCondition};
 pub use keyspace::reserved::ReservedKeys;

@@ -15,7 +15,10 @@ use domain::trading::account::OnDifference;
 use domain::trading::command::TradingAction;
 use domain::trading::flatten::ResidualKind;
 use domain::trading::{BlockCause, Draft, LedgerEntry};
-use domain::{AccessAction, Action, Command, Credential, FeatureLevel, IdempotencyKey, LogTime, Role, Stamp};
+use domain::{
+    AccessAction, Action, Command, Credential, Decision, FeatureLevel, IdempotencyKey, LogTime, Role,
+    Safeguard, Stamp,
+};
 use prost::Message;
 
 use crate::error::{decode_message, required_field};
@@ -278,6 +281,11 @@ pub(crate) fn format_of(action: &Action) -> u32 {
         Action::Trading(trading) if is_trading_of_level_9(trading) => 9,
         Action::Bot(bot)
             if matches!(**bot, domain::BotAction::Disown { .. } | domain::BotAction::NoteHeldBack { .. }) =>
+        {
+            9
+        }
+        Action::RecordDecision { decision, .. }
+            if **decision == Decision::AcceptAbsence(Safeguard::Alerts) =>
         {
             9
         }

@@ -34,7 +34,7 @@ macro_rules! same_variants {
 }
 
 same_variants!(JobKind: Backup, FailoverDrill, RestoreDrill);
-same_variants!(Safeguard: Backups, FailoverDrill, RestoreDrill, Permissions);
+same_variants!(Safeguard: Backups, FailoverDrill, RestoreDrill, Permissions, Alerts);
 same_variants!(OutageCause: Crash, Timeout, Transfer, Drain, Quorum, Stall, Restart, Recovery, Restore, Clock);
 
 impl From<&Reliability> for log::ReliabilityRow {

@@ -175,7 +175,12 @@ pub(crate) fn notes(state: &State) -> Vec<v1::TradingNote> {
     };
     let endless = elections.declared.keys().filter(is_endless).map(|name| {
         let what = format!("the lock of the election {name} has no expiry, so no standby can take over");
-        warning(Code::ElectionEndless, name, what, "give it one with PEXPIRE, or finish the move from Redis")
+        warning(
+            Code::ElectionEndless,
+            name,
+            what,
+            "if a move from Redis has closed it, finish the move; otherwise use PEXPIRE",
+        )
     });
     let flapping = elections.declared.keys().filter(|name| elections.is_flapping(name, now)).map(|name| {
         let minutes = ELECTION_FLAPPING_WINDOW_MS / 60_000;

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use client_memory::Priority;
 use consensus::{Reading, Replica, Watch};
 use domain::limits::TEXT_BYTES_MAX;
-use domain::{Action, Answer, Audit, Key, LeaseName, Token};
+use domain::{Action, Answer, Audit, Key, LeaseName, State, Token};
 use tokio::sync::mpsc;
 use tokio::time::sleep;
 use tokio_stream::wrappers::ReceiverStream;
@@ -25,7 +25,7 @@ use crate::page::page;
 use crate::progress::Progress;
 use crate::refusal::{Reason, from_read, from_refusal, status_of_repeated};
 use crate::write_id::WriteId;
-use crate::{election, hand_over, lease_state, standby};
+use crate::{election, hand_over, holder_watch, lease_state, standby};
 
 /// Leases are the keys of database 0.
 pub(crate) const DATABASE: u8 = 0;
@@ -94,7 +94,8 @@ impl Leases {
     ) -> Result<(v1::ReplyHeader, v1::Lease, Grant), Status> {
         let key = Key::new(DATABASE, name.as_bytes());
         let (header, (lease, state_age_ms)) = read_state(&self.replica, reading, |state, now| {
-            (state.lease(&key, now), lease_state::age_ms(state, now, name))
+            let lease = state.get(&key).map(|entry| entry.shown_lease(now)).transpose();
+            (lease, lease_state::age_ms(state, now, name))
         });
         let lease = lease.map_err(from_refusal)?;
         let grant = grant_of(lease.as_ref());
@@ -118,7 +119,8 @@ impl Leases {
             };
 
             if last_sent.as_ref() != Some(&current) || progress.is_due() {
-                let message = v1::WatchResponse { header: Some(header), lease: Some(lease) };
+                let message =
+                    v1::WatchResponse { header: Some(header), lease: Some(lease), changes: Vec::new() };
                 if tx.send(Ok(message)).await.is_err() {
                     return;
                 }
@@ -179,8 +181,16 @@ impl Leases {
         let state = self.replica.local();
 
         // A key that has got another type is an error, which the next read reports to the watcher.
-        state.lease(&key, state.now()).is_ok_and(|lease| grant_of(lease.as_ref()) == *sent)
+        let lease = state.get(&key).map(|entry| entry.shown_lease(state.now())).transpose();
+        lease.is_ok_and(|lease| grant_of(lease.as_ref()) == *sent)
     }
+}
+
+/// Returns a database that has a key of this name, if that of the leases has none.
+fn database_instead_of(state: &State, key: &Key) -> Option<u32> {
+    let has_key = |database: &u8| state.get(&Key { database: *database, ..key.clone() }).is_some();
+    let first = state.keys().counts().keys().copied().find(has_key)?;
+    (first != DATABASE).then_some(first.into())
 }
 
 fn grant_of(lease: Option<&domain::Lease>) -> Grant {
@@ -321,11 +331,12 @@ impl LeaseService for Leases {
 
     async fn get(&self, request: Request<v1::GetRequest>) -> Result<Response<v1::GetResponse>, Status> {
         let name = request.into_inner().name;
-        key(&name)?;
+        let key = key(&name)?;
         let reading = self.replica.read().await.map_err(from_read)?;
+        let other_database = database_instead_of(&reading.state(), &key);
         let (header, mut lease, _) = self.read_lease(&reading, &name)?;
         standby::add_to(&mut lease, self.replica.standbys());
-        Ok(Response::new(v1::GetResponse { header: Some(header), lease: Some(lease) }))
+        Ok(Response::new(v1::GetResponse { header: Some(header), lease: Some(lease), other_database }))
     }
 
     async fn stand_by(
@@ -338,7 +349,7 @@ impl LeaseService for Leases {
         // The read comes first. It rejects a wrong name, and it fails on a node that is cut off, which could
         // not announce the standby to the other nodes.
         let response = self.get(Request::new(v1::GetRequest { name: name.clone() })).await?;
-        let v1::GetResponse { header, mut lease } = response.into_inner();
+        let v1::GetResponse { header, mut lease, .. } = response.into_inner();
         self.replica.standbys().announce(&name, v1::Standby { holder, unfit, reaches_exchange });
 
         // The list of standbys from the read may lack this one.
@@ -412,7 +423,12 @@ impl LeaseService for Leases {
     }
 
     async fn watch(&self, request: Request<v1::WatchRequest>) -> Result<Response<Self::WatchStream>, Status> {
-        let v1::WatchRequest { name, progress } = request.into_inner();
+        let request = request.into_inner();
+        if request.prefix.is_some() || request.after_serial.is_some() {
+            return holder_watch::open(&self.replica, request).await.map(Response::new);
+        }
+
+        let v1::WatchRequest { name, progress, .. } = request;
         key(&name)?;
         let first = self.replica.read().await.map_err(from_read)?;
 

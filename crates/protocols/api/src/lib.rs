@@ -19,6 +19,7 @@ mod election;
 mod faults;
 mod hand_over;
 mod health;
+mod holder_watch;
 mod keys;
 pub mod lease;
 mod lease_state;

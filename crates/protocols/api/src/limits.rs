@@ -195,3 +195,6 @@ pub const JOURNAL_PAGE_ENTRIES: usize = 2000;
 
 /// Longest wait for an exchange's names of the assets in a new desk. It is well within a client's deadline.
 pub const ASSET_CHECK_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Time for which the holder of an election can lack a standby before that is a problem.
+pub const SERVICE_STANDBY_GRACE_MS: u64 = 30_000;

@@ -50,7 +50,7 @@ pub(crate) fn page(
         keys_read += 1;
         last_read = name;
 
-        let Ok(lease) = entry.lease(clock) else { continue };
+        let Ok(lease) = entry.shown_lease(clock) else { continue };
         let mut lease =
             v1::Lease { state_age_ms: lease_state::age_ms(state, clock, name), ..to_wire(name, Some(lease)) };
         standby::add_to(&mut lease, standbys);

@@ -6,10 +6,10 @@ use consensus::Standbys;
 use diagnosis::Code;
 use domain::desk::bots;
 use domain::trading::strategy::Strategy;
-use domain::{LogTime, State, StrategyId};
+use domain::{LeaseName, LogTime, State, StrategyId};
 use wire::v1;
 
-use crate::limits::FIRST_STANDBY_GRACE_MS;
+use crate::limits::{FIRST_STANDBY_GRACE_MS, SERVICE_STANDBY_GRACE_MS};
 use crate::risk::outside;
 
 /// Tracks the strategies whose bots are still being installed, so that their missing standbys cause no
@@ -100,7 +100,8 @@ fn waiting(state: &State, standbys: &Standbys, strategy: &Strategy) -> Vec<v1::S
     standbys.of(strategy.lease.as_str(), holder.as_deref())
 }
 
-/// Returns a warning for each strategy with fewer standbys than its `standbys_min`.
+/// Returns a warning for each strategy with fewer standbys than its `standbys_min`, and for each service
+/// without one.
 ///
 /// Those with an active bot come first: the list is limited, and bots that do not run must not hide one that
 /// trades alone.
@@ -110,8 +111,30 @@ pub fn notes(state: &State, standbys: &Standbys) -> Vec<v1::TradingNote> {
 
     let mut notes =
         Vec::from_iter(active.into_iter().chain(idle).filter_map(|strategy| note(state, standbys, strategy)));
+    notes.extend(state.elections().declared.keys().filter_map(|name| note_of_service(state, standbys, name)));
     crate::risk::limit_notes(&mut notes);
     notes
+}
+
+/// Returns a warning if `lease exec` holds an election, and no standby waits for it. The standbys of Redis
+/// clients do not announce themselves, and their holders make no report.
+fn note_of_service(state: &State, standbys: &Standbys, name: &LeaseName) -> Option<v1::TradingNote> {
+    let grant = state.elections().histories.get(name)?.present()?;
+    standbys.report_of(name.as_str(), grant.token.as_u64())?;
+
+    // After an installation or a take-over, the other machine needs time to start.
+    let is_settled = grant.from.at.plus_ms(SERVICE_STANDBY_GRACE_MS) <= state.now();
+    let has_standby = standbys.of(name.as_str(), Some(&grant.holder)).iter().any(|one| one.unfit.is_empty());
+    let is_of_strategy = state.keys().reserved().is_desk_lease(&name.key());
+
+    (is_settled && !has_standby && !is_of_strategy).then(|| v1::TradingNote {
+        is_warning: true,
+        code: Code::StandbysMissing.as_str().into(),
+        what: format!("the election {name} has no standby"),
+        next: "start its service on another machine, as on the first".into(),
+        account: None,
+        subject: name.to_string(),
+    })
 }
 
 pub(crate) fn is_active(state: &State, strategy: &Strategy) -> bool {

@@ -203,6 +203,7 @@
  *   id: number,
  *   lag: number | null,
  *   last_log: number | null,
+ *   leads_last: boolean | null,
  *   member: boolean,
  *   name: string,
  *   newest_level: number | null,

@@ -61,7 +61,7 @@ pub(crate) struct Page {
 
 /// Returns a lease. The status is 200 for a free one, too.
 pub(crate) async fn show(State(leases): State<Leases>, Name(name): Name) -> Result<Reply<View>, Refusal> {
-    let v1::GetResponse { header, lease } =
+    let v1::GetResponse { header, lease, .. } =
         leases.get(Request::new(v1::GetRequest { name })).await?.into_inner();
     Ok(Reply::new(header, lease.unwrap_or_default().into()))
 }
@@ -167,7 +167,7 @@ pub(crate) async fn release(
 /// reconnects gets the present state again.
 pub(crate) async fn watch(State(leases): State<Leases>, Name(name): Name) -> Result<Events<View>, Refusal> {
     let changes = leases
-        .watch(Request::new(v1::WatchRequest { name: name.clone(), progress: false }))
+        .watch(Request::new(v1::WatchRequest { name: name.clone(), ..Default::default() }))
         .await?
         .into_inner();
     Ok(Events::new(changes.map_ok(move |change| (View::new(name.clone(), change.lease), None))))

@@ -93,6 +93,8 @@ pub struct Node {
     pub digest: Option<String>,
     pub digest_index: Option<u64>,
     pub draining: Option<bool>,
+    /// Whether it leads only while no other node can.
+    pub leads_last: Option<bool>,
     pub out_of_service: Option<bool>,
     /// The reason why it is out of service.
     pub fault: Option<String>,
@@ -255,6 +257,7 @@ impl From<v1::DiagnosedNode> for Node {
             digest: status.map(|status| status.digest.clone()).filter(|digest| !digest.is_empty()),
             digest_index: status.map(|status| status.digest_index).filter(|index| *index > 0),
             draining: status.map(|status| status.draining),
+            leads_last: status.map(|status| status.leads_last),
             out_of_service: status.map(|status| status.out_of_service),
             fault: status.map(|status| status.fault.clone()).filter(|fault| !fault.is_empty()),
             disk_low: status.map(|status| status.disk_low),

@@ -12,6 +12,7 @@ pub enum Safeguard {
     FailoverDrill,
     RestoreDrill,
     Permissions,
+    Alerts,
 }
 
 /// A request to do without a safeguard, until it is there again.
@@ -38,6 +39,7 @@ impl From<Safeguard> for v1::Safeguard {
             Safeguard::FailoverDrill => Self::FailoverDrill,
             Safeguard::RestoreDrill => Self::RestoreDrill,
             Safeguard::Permissions => Self::Permissions,
+            Safeguard::Alerts => Self::Alerts,
         }
     }
 }

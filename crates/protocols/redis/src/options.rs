@@ -23,7 +23,8 @@ pub enum Purpose {
     Sentinel { master: String },
 }
 
-/// The members that have not answered this node lately. Clones share the list, so that the node can update it.
+/// The members that have not answered this node lately. Clones share the list, so that the node can update
+/// it.
 #[derive(Clone, Debug, Default)]
 pub struct SilentMembers(Arc<RwLock<BTreeSet<NodeId>>>);
 

@@ -76,6 +76,7 @@ fn prepare_start(config: &Config, disk: Arc<dyn Disk>, dialer: Dialer) -> Result
         pid: std::process::id(),
         first_users: config.first_users().map_err(anyhow::Error::msg)?,
         is_exposed: config.is_exposed(),
+        leads_last: config.raft.leads_last,
     };
     Ok(Start {
         node: NodeId(config.node.id),

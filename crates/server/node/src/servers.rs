@@ -176,6 +176,7 @@ impl Servers {
 
         let cluster = api::cluster::Cluster::new(replica.clone(), wall_ms.clone(), local.clone());
         let metrics = Arc::new(Metrics {
+            hazards: hazards.clone(),
             replica: replica.clone(),
             controller: controller.clone(),
             exchanges: exchanges.clone(),

@@ -92,7 +92,7 @@ impl LocalNode for ThisNode {
     }
 
     fn exposure(&self) -> Exposure {
-        self.exposure.clone()
+        Exposure { is_unheard: self.hazards.is_unheard(), ..self.exposure.clone() }
     }
 
     fn venues(&self) -> Option<&dyn LocalVenues> {

@@ -309,7 +309,7 @@ mod tests {
     }
 
     fn body(kind: Kind, message: &Message) -> Value {
-        let url = "http://host/sendMessage?chat_id=-100&message_thread_id=5&routing_key=key";
+        let url = "https://host/sendMessage?chat_id=-100&message_thread_id=5&routing_key=key";
         message.body(&Target::parse(kind, url).unwrap()).unwrap()
     }
 
@@ -369,7 +369,7 @@ mod tests {
     #[test]
     fn formats_cut_at_their_limits() {
         let units = |text: &Value| text.as_str().unwrap().encode_utf16().count();
-        let target = Target::parse(Kind::Telegram, "http://host/sendMessage?chat_id=1").unwrap();
+        let target = Target::parse(Kind::Telegram, "https://host/sendMessage?chat_id=1").unwrap();
         for text in ["x".repeat(5000), "𝄞".repeat(5000), "&".repeat(5000)] {
             for (cut, limit) in [
                 (&slack(&text)["text"], SLACK_TEXT_MAX),

@@ -228,7 +228,9 @@ fn rule(name: &str) -> Option<(&str, Duration)> {
         | Code::DrillOverdue
         | Code::DrillFailed
         | Code::TokenExpiring => (name, FAULT_DELAY),
-        Code::PermissionsOff | Code::SecretReadable | Code::KeyWithdraws => (name, MINOR_DELAY),
+        Code::PermissionsOff | Code::AlertsOff | Code::SecretReadable | Code::KeyWithdraws => {
+            (name, MINOR_DELAY)
+        }
 
         Code::VersionsDiffer
         | Code::TooFewVoters

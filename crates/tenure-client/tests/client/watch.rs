@@ -104,8 +104,8 @@ async fn watch_from_now_has_fixed_start() {
 #[tokio::test(start_paused = true)]
 async fn resumed_lease_watch_skips_known_state() {
     let held = |token| v1::WatchResponse {
-        header: None,
         lease: Some(v1::Lease { holder: Some("bot".into()), token: Some(token), ..Default::default() }),
+        ..Default::default()
     };
     let (client, [mut first, mut second]) = cluster();
     let (watch, call) = join!(client.watch_lease("desk"), accept(&mut first));

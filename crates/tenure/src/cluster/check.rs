@@ -238,7 +238,7 @@ async fn lease(client: &Client, name: String, wanted: Option<String>) -> Answer 
     match lookup {
         Err(Failure { message, .. }) => answer(Level::Unknown, message),
         Ok(lease) => match lease.holder {
-            None => answer(Level::Critical, format!("{name} is free")),
+            None => answer(Level::Critical, super::lease::describe_free(client, &name).await),
             Some(holder) if wanted.as_ref().is_some_and(|wanted| *wanted != holder) => {
                 answer(Level::Critical, format!("{name} is held by {holder}"))
             }

@@ -28,6 +28,7 @@ pub enum SafeguardName {
     RestoreDrill,
     FailoverDrill,
     Permissions,
+    Alerts,
 }
 
 pub async fn run(client: &Client, command: SafeguardCommand, format: Format) -> Result<()> {
@@ -37,6 +38,7 @@ pub async fn run(client: &Client, command: SafeguardCommand, format: Format) -> 
         SafeguardName::RestoreDrill => Safeguard::RestoreDrill,
         SafeguardName::FailoverDrill => Safeguard::FailoverDrill,
         SafeguardName::Permissions => Safeguard::Permissions,
+        SafeguardName::Alerts => Safeguard::Alerts,
     };
 
     let request = v1::AcceptAbsenceRequest {

@@ -47,8 +47,8 @@ pub async fn at<T>(config: &Config, work: impl AsyncFnOnce(StoppedNode) -> Resul
     result
 }
 
-/// Stores the new address of a member in the data directory of a stopped node, with that node's own addresses.
-/// Returns that node's id.
+/// Stores the new address of a member in the data directory of a stopped node, with that node's own
+/// addresses. Returns that node's id.
 pub async fn move_member(file: &Path, new: v1::Member) -> Result<u64> {
     let config = Config::load(file)?;
     let store_address = async |stopped: StoppedNode| {

@@ -342,6 +342,7 @@ impl Node {
                     .map_or(FeatureLevel::NEWEST, |plan| FeatureLevel(plan.level)),
                 first_users: consensus::FirstUsers::default(),
                 is_exposed: false,
+                leads_last: false,
                 pid: 0,
             },
             environment: Environment {

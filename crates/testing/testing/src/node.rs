@@ -123,6 +123,7 @@ pub async fn start(
         newest_level,
         first_users: consensus::FirstUsers::default(),
         is_exposed: false,
+        leads_last: false,
         version: "0.0.0-test".into(),
         pid: 4711,
     };

@@ -245,6 +245,7 @@ class NodeStatus(google.protobuf.message.Message):
     CRASHES_UNIX_MS_FIELD_NUMBER: builtins.int
     DISK_FIELD_NUMBER: builtins.int
     STRATEGIES_WITHOUT_ROOM_FIELD_NUMBER: builtins.int
+    LEADS_LAST_FIELD_NUMBER: builtins.int
     role: global___Role.ValueType
     term: builtins.int
     leader: builtins.int
@@ -289,6 +290,8 @@ class NodeStatus(google.protobuf.message.Message):
     """The node has reached no leader for 3 s, and refuses requests at once."""
     lacks_voters: builtins.bool
     """The cluster has lost its third voter, and no operator has accepted that."""
+    leads_last: builtins.bool
+    """The node leads only while no other can. Since 0.7.0."""
     @property
     def member(self) -> global___Member: ...
     @property
@@ -341,9 +344,10 @@ class NodeStatus(google.protobuf.message.Message):
         crashes_unix_ms: collections.abc.Iterable[builtins.int] | None = ...,
         disk: global___DiskSpace | None = ...,
         strategies_without_room: collections.abc.Iterable[builtins.str] | None = ...,
+        leads_last: builtins.bool = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_commit_pause_ms", b"_commit_pause_ms", "_disk_stall_ms", b"_disk_stall_ms", "_leader", b"_leader", "_slow_commit_ms", b"_slow_commit_ms", "commit_pause_ms", b"commit_pause_ms", "disk", b"disk", "disk_stall_ms", b"disk_stall_ms", "leader", b"leader", "member", b"member", "memory", b"memory", "slow_commit_ms", b"slow_commit_ms"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_commit_pause_ms", b"_commit_pause_ms", "_disk_stall_ms", b"_disk_stall_ms", "_leader", b"_leader", "_slow_commit_ms", b"_slow_commit_ms", "applied", b"applied", "commit_pause_ms", b"commit_pause_ms", "committed", b"committed", "crashes_unix_ms", b"crashes_unix_ms", "cut_off", b"cut_off", "data_lost", b"data_lost", "digest", b"digest", "digest_index", b"digest_index", "disk", b"disk", "disk_low", b"disk_low", "disk_stall_ms", b"disk_stall_ms", "draining", b"draining", "fault", b"fault", "lacks_voters", b"lacks_voters", "last_log", b"last_log", "leader", b"leader", "level", b"level", "log_bytes", b"log_bytes", "member", b"member", "memory", b"memory", "newest_level", b"newest_level", "out_of_service", b"out_of_service", "pid", b"pid", "purged_index", b"purged_index", "role", b"role", "slow_commit_ms", b"slow_commit_ms", "snapshot_index", b"snapshot_index", "strategies_without_room", b"strategies_without_room", "term", b"term", "uptime_ms", b"uptime_ms", "version", b"version"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_commit_pause_ms", b"_commit_pause_ms", "_disk_stall_ms", b"_disk_stall_ms", "_leader", b"_leader", "_slow_commit_ms", b"_slow_commit_ms", "applied", b"applied", "commit_pause_ms", b"commit_pause_ms", "committed", b"committed", "crashes_unix_ms", b"crashes_unix_ms", "cut_off", b"cut_off", "data_lost", b"data_lost", "digest", b"digest", "digest_index", b"digest_index", "disk", b"disk", "disk_low", b"disk_low", "disk_stall_ms", b"disk_stall_ms", "draining", b"draining", "fault", b"fault", "lacks_voters", b"lacks_voters", "last_log", b"last_log", "leader", b"leader", "leads_last", b"leads_last", "level", b"level", "log_bytes", b"log_bytes", "member", b"member", "memory", b"memory", "newest_level", b"newest_level", "out_of_service", b"out_of_service", "pid", b"pid", "purged_index", b"purged_index", "role", b"role", "slow_commit_ms", b"slow_commit_ms", "snapshot_index", b"snapshot_index", "strategies_without_room", b"strategies_without_room", "term", b"term", "uptime_ms", b"uptime_ms", "version", b"version"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_commit_pause_ms", b"_commit_pause_ms"]) -> typing.Literal["commit_pause_ms"] | None: ...
     @typing.overload
@@ -1364,8 +1368,11 @@ class InitRequest(google.protobuf.message.Message):
 
     MEMBERS_FIELD_NUMBER: builtins.int
     TOKENS_ABOVE_FIELD_NUMBER: builtins.int
+    OPEN_FIELD_NUMBER: builtins.int
     tokens_above: builtins.int
     """Makes all fencing tokens greater than this one: the greatest token of a lost cluster that this one replaces. Since 0.2.0."""
+    open: builtins.bool
+    """Creates no admin, as for `tenure dev --tls`. The cluster then has the problem permissions_off. Since 0.7.0."""
     @property
     def members(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Member]:
         """All founding members, with ids 1 to N: the same list whichever node takes the call, and that node must be among them."""
@@ -1375,9 +1382,10 @@ class InitRequest(google.protobuf.message.Message):
         *,
         members: collections.abc.Iterable[global___Member] | None = ...,
         tokens_above: builtins.int | None = ...,
+        open: builtins.bool = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_tokens_above", b"_tokens_above", "tokens_above", b"tokens_above"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_tokens_above", b"_tokens_above", "members", b"members", "tokens_above", b"tokens_above"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_tokens_above", b"_tokens_above", "members", b"members", "open", b"open", "tokens_above", b"tokens_above"]) -> None: ...
     def WhichOneof(self, oneof_group: typing.Literal["_tokens_above", b"_tokens_above"]) -> typing.Literal["tokens_above"] | None: ...
 
 global___InitRequest = InitRequest
@@ -1387,15 +1395,22 @@ class InitResponse(google.protobuf.message.Message):
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
     HEADER_FIELD_NUMBER: builtins.int
+    ADMIN_TOKEN_FIELD_NUMBER: builtins.int
+    admin_token: builtins.str
+    """The access token of the user `admin`, which no other answer has. Set if the node has TLS, a listener beyond loopback or a live
+    venue, and no access.first_admins. Since 0.7.0.
+    """
     @property
     def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...
     def __init__(
         self,
         *,
         header: tenure.v1.common_pb2.ReplyHeader | None = ...,
+        admin_token: builtins.str | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["header", b"header"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["header", b"header"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_admin_token", b"_admin_token", "admin_token", b"admin_token", "header", b"header"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_admin_token", b"_admin_token", "admin_token", b"admin_token", "header", b"header"]) -> None: ...
+    def WhichOneof(self, oneof_group: typing.Literal["_admin_token", b"_admin_token"]) -> typing.Literal["admin_token"] | None: ...
 
 global___InitResponse = InitResponse
 

@@ -69,7 +69,7 @@ class Lease(google.protobuf.message.Message):
     STATE_AGE_MS_FIELD_NUMBER: builtins.int
     name: builtins.str
     holder: builtins.str
-    """Unset if the lease is free, as are all fields below."""
+    """Unset if the lease is free, as are all fields below. Of a lock that a Redis client keeps as a hash, it is the names of the fields."""
     token: builtins.int
     """The fencing token of the grant. Below 2^53."""
     ttl_ms: builtins.int
@@ -348,6 +348,7 @@ class ReleaseRequest(google.protobuf.message.Message):
     TOKEN_FIELD_NUMBER: builtins.int
     REQUEST_ID_FIELD_NUMBER: builtins.int
     FAILED_FIELD_NUMBER: builtins.int
+    REASON_FIELD_NUMBER: builtins.int
     name: builtins.str
     holder: builtins.str
     token: builtins.int
@@ -356,6 +357,10 @@ class ReleaseRequest(google.protobuf.message.Message):
     """As in AcquireRequest."""
     failed: builtins.bool
     """The holder's program has failed. A short grant then does not restart `cancel_after_lease_loss_ms`. Since 0.4.0."""
+    @property
+    def reason(self) -> tenure.v1.cluster_pb2.Reason:
+        """With it, the release by an operator or an admin enters the audit history. Since 0.7.0."""
+
     def __init__(
         self,
         *,
@@ -364,8 +369,10 @@ class ReleaseRequest(google.protobuf.message.Message):
         token: builtins.int = ...,
         request_id: builtins.bytes = ...,
         failed: builtins.bool = ...,
+        reason: tenure.v1.cluster_pb2.Reason | None = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["failed", b"failed", "holder", b"holder", "name", b"name", "request_id", b"request_id", "token", b"token"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["reason", b"reason"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["failed", b"failed", "holder", b"holder", "name", b"name", "reason", b"reason", "request_id", b"request_id", "token", b"token"]) -> None: ...
 
 global___ReleaseRequest = ReleaseRequest
 
@@ -407,6 +414,9 @@ class GetResponse(google.protobuf.message.Message):
 
     HEADER_FIELD_NUMBER: builtins.int
     LEASE_FIELD_NUMBER: builtins.int
+    OTHER_DATABASE_FIELD_NUMBER: builtins.int
+    other_database: builtins.int
+    """If the lease is free: a Redis database other than 0 that has a key of its name. Since 0.7.0."""
     @property
     def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...
     @property
@@ -418,9 +428,11 @@ class GetResponse(google.protobuf.message.Message):
         *,
         header: tenure.v1.common_pb2.ReplyHeader | None = ...,
         lease: global___Lease | None = ...,
+        other_database: builtins.int | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["header", b"header", "lease", b"lease"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["header", b"header", "lease", b"lease"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_other_database", b"_other_database", "header", b"header", "lease", b"lease", "other_database", b"other_database"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_other_database", b"_other_database", "header", b"header", "lease", b"lease", "other_database", b"other_database"]) -> None: ...
+    def WhichOneof(self, oneof_group: typing.Literal["_other_database", b"_other_database"]) -> typing.Literal["other_database"] | None: ...
 
 global___GetResponse = GetResponse
 
@@ -483,18 +495,35 @@ class WatchRequest(google.protobuf.message.Message):
 
     NAME_FIELD_NUMBER: builtins.int
     PROGRESS_FIELD_NUMBER: builtins.int
+    PREFIX_FIELD_NUMBER: builtins.int
+    AFTER_SERIAL_FIELD_NUMBER: builtins.int
     name: builtins.str
     progress: builtins.bool
     """Also sends the lease when it has not changed, so that at most 15 s pass between two messages. A stream that is silent for
     longer is broken: watch at another node. Since 0.4.0.
+    """
+    prefix: builtins.str
+    """In place of `name`: streams every change of the leases whose names begin with it, in `changes`. The first message can have none.
+    This and the next since 0.7.0.
+    """
+    after_serial: builtins.int
+    """With `prefix`: begins after this serial instead of now. Take it from the header of the last message, or of a list. A node keeps
+    some 20,000 changes, and none from before its start. If it lacks some, the watch fails with NOT_FOUND, and names their serials.
     """
     def __init__(
         self,
         *,
         name: builtins.str = ...,
         progress: builtins.bool = ...,
+        prefix: builtins.str | None = ...,
+        after_serial: builtins.int | None = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["name", b"name", "progress", b"progress"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_after_serial", b"_after_serial", "_prefix", b"_prefix", "after_serial", b"after_serial", "prefix", b"prefix"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_after_serial", b"_after_serial", "_prefix", b"_prefix", "after_serial", b"after_serial", "name", b"name", "prefix", b"prefix", "progress", b"progress"]) -> None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_after_serial", b"_after_serial"]) -> typing.Literal["after_serial"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_prefix", b"_prefix"]) -> typing.Literal["prefix"] | None: ...
 
 global___WatchRequest = WatchRequest
 
@@ -504,20 +533,59 @@ class WatchResponse(google.protobuf.message.Message):
 
     HEADER_FIELD_NUMBER: builtins.int
     LEASE_FIELD_NUMBER: builtins.int
+    CHANGES_FIELD_NUMBER: builtins.int
     @property
-    def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...
+    def header(self) -> tenure.v1.common_pb2.ReplyHeader:
+        """With `prefix`, no later message has a change up to its serial."""
+
     @property
     def lease(self) -> global___Lease: ...
+    @property
+    def changes(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___HolderChange]: ...
     def __init__(
         self,
         *,
         header: tenure.v1.common_pb2.ReplyHeader | None = ...,
         lease: global___Lease | None = ...,
+        changes: collections.abc.Iterable[global___HolderChange] | None = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["header", b"header", "lease", b"lease"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["header", b"header", "lease", b"lease"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["changes", b"changes", "header", b"header", "lease", b"lease"]) -> None: ...
 
 global___WatchResponse = WatchResponse
+
+@typing.final
+class HolderChange(google.protobuf.message.Message):
+    """A lease has got another holder or token, or has become free."""
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    SERIAL_FIELD_NUMBER: builtins.int
+    NAME_FIELD_NUMBER: builtins.int
+    HOLDER_FIELD_NUMBER: builtins.int
+    TOKEN_FIELD_NUMBER: builtins.int
+    serial: builtins.int
+    """One command can change several leases, which then have the same serial."""
+    name: builtins.str
+    holder: builtins.str
+    """Both are unset if the lease has become free."""
+    token: builtins.int
+    def __init__(
+        self,
+        *,
+        serial: builtins.int = ...,
+        name: builtins.str = ...,
+        holder: builtins.str | None = ...,
+        token: builtins.int | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["_holder", b"_holder", "_token", b"_token", "holder", b"holder", "token", b"token"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_holder", b"_holder", "_token", b"_token", "holder", b"holder", "name", b"name", "serial", b"serial", "token", b"token"]) -> None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_holder", b"_holder"]) -> typing.Literal["holder"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_token", b"_token"]) -> typing.Literal["token"] | None: ...
+
+global___HolderChange = HolderChange
 
 @typing.final
 class ReadStateRequest(google.protobuf.message.Message):

@@ -53,6 +53,8 @@ class _SafeguardEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._Enum
     SAFEGUARD_FAILOVER_DRILL: _Safeguard.ValueType  # 2
     SAFEGUARD_RESTORE_DRILL: _Safeguard.ValueType  # 3
     SAFEGUARD_PERMISSIONS: _Safeguard.ValueType  # 4
+    SAFEGUARD_ALERTS: _Safeguard.ValueType  # 5
+    """A receiver of notifications, or a scraper of the metrics. Since 0.7.0."""
 
 class Safeguard(_Safeguard, metaclass=_SafeguardEnumTypeWrapper):
     """A precaution whose loss is a problem. This and the rest since 0.5.0."""
@@ -62,6 +64,8 @@ SAFEGUARD_BACKUPS: Safeguard.ValueType  # 1
 SAFEGUARD_FAILOVER_DRILL: Safeguard.ValueType  # 2
 SAFEGUARD_RESTORE_DRILL: Safeguard.ValueType  # 3
 SAFEGUARD_PERMISSIONS: Safeguard.ValueType  # 4
+SAFEGUARD_ALERTS: Safeguard.ValueType  # 5
+"""A receiver of notifications, or a scraper of the metrics. Since 0.7.0."""
 global___Safeguard = Safeguard
 
 @typing.final
@@ -634,6 +638,9 @@ class SafeguardRecords(google.protobuf.message.Message):
     TOKENS_FIELD_NUMBER: builtins.int
     ACCEPTED_ABSENCES_FIELD_NUMBER: builtins.int
     SILENCES_FIELD_NUMBER: builtins.int
+    EXPOSED_FIELD_NUMBER: builtins.int
+    LIVE_FIELD_NUMBER: builtins.int
+    UNHEARD_FIELD_NUMBER: builtins.int
     at_unix_ms: builtins.int
     """The wall time of this node."""
     set_up_name: builtins.str
@@ -645,6 +652,12 @@ class SafeguardRecords(google.protobuf.message.Message):
     """Permissions are enforced."""
     permissions_off_unix_ms: builtins.int
     """The time at which they were switched off, if they are."""
+    exposed: builtins.bool
+    """The node has TLS, a listener beyond loopback or a live venue. This and the rest since 0.7.0."""
+    live: builtins.bool
+    """The node's config file has a venue with `live = true`."""
+    unheard: builtins.bool
+    """The node has no receiver of notifications, and nobody has read its metrics for an hour."""
     @property
     def jobs(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___LastJob]: ...
     @property
@@ -670,9 +683,12 @@ class SafeguardRecords(google.protobuf.message.Message):
         tokens: collections.abc.Iterable[global___TokenUse] | None = ...,
         accepted_absences: collections.abc.Iterable[global___Safeguard.ValueType] | None = ...,
         silences: collections.abc.Iterable[global___Silence] | None = ...,
+        exposed: builtins.bool = ...,
+        live: builtins.bool = ...,
+        unheard: builtins.bool = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_permissions_off_unix_ms", b"_permissions_off_unix_ms", "_restored_unix_ms", b"_restored_unix_ms", "_set_up_name", b"_set_up_name", "_since_unix_ms", b"_since_unix_ms", "permissions_off_unix_ms", b"permissions_off_unix_ms", "restored_unix_ms", b"restored_unix_ms", "set_up_name", b"set_up_name", "since_unix_ms", b"since_unix_ms"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_permissions_off_unix_ms", b"_permissions_off_unix_ms", "_restored_unix_ms", b"_restored_unix_ms", "_set_up_name", b"_set_up_name", "_since_unix_ms", b"_since_unix_ms", "accepted_absences", b"accepted_absences", "at_unix_ms", b"at_unix_ms", "enforced", b"enforced", "jobs", b"jobs", "permissions_off_unix_ms", b"permissions_off_unix_ms", "restored_unix_ms", b"restored_unix_ms", "set_up_name", b"set_up_name", "silences", b"silences", "since_unix_ms", b"since_unix_ms", "tokens", b"tokens"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_permissions_off_unix_ms", b"_permissions_off_unix_ms", "_restored_unix_ms", b"_restored_unix_ms", "_set_up_name", b"_set_up_name", "_since_unix_ms", b"_since_unix_ms", "accepted_absences", b"accepted_absences", "at_unix_ms", b"at_unix_ms", "enforced", b"enforced", "exposed", b"exposed", "jobs", b"jobs", "live", b"live", "permissions_off_unix_ms", b"permissions_off_unix_ms", "restored_unix_ms", b"restored_unix_ms", "set_up_name", b"set_up_name", "silences", b"silences", "since_unix_ms", b"since_unix_ms", "tokens", b"tokens", "unheard", b"unheard"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_permissions_off_unix_ms", b"_permissions_off_unix_ms"]) -> typing.Literal["permissions_off_unix_ms"] | None: ...
     @typing.overload

@@ -79,9 +79,9 @@ impl Admin {
         });
     }
 
-    /// Stands for election although this node is drained, when its log is longer than that of a candidate.
-    /// The candidate may need its vote, and can never get it. As the leader this node replicates its log, and
-    /// hands over at once.
+    /// Stands for election although this node is drained or leads last, when its log is longer than that of a
+    /// candidate. The candidate may need its vote, and can never get it. As the leader this node replicates
+    /// its log, and hands over.
     pub(crate) async fn pass_on_longer_log(self) {
         let mut leadership = self.shared.leadership.subscribe();
         let mut is_candidate = false;
@@ -90,7 +90,8 @@ impl Admin {
             let elected = async { drop(leadership.wait_for(|current| current.clock_runs).await) };
             tokio::select! {
                 () = self.shared.shorter_candidate.notified() => {
-                    if self.shared.is_draining() && !self.shared.out_of_service() {
+                    let stands_back = self.shared.is_draining() || self.shared.options.leads_last;
+                    if stands_back && !self.shared.out_of_service() {
                         // With a pre-vote: nothing happens while this node or a majority hears a leader.
                         is_candidate = self.raft.trigger().elect(true).await.is_ok();
                     }

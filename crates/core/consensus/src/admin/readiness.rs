@@ -71,6 +71,8 @@ impl Admin {
             Some("is draining")
         } else if self.shared.outcomes.disk_stall().is_some() {
             Some("has a disk that hangs")
+        } else if self.shared.options.leads_last {
+            Some("is set to lead last")
         } else {
             None
         }

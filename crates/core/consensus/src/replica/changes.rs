@@ -48,6 +48,11 @@ impl Replica {
         self.shared.options.newest_level
     }
 
+    /// Returns whether this node leads only while no other can.
+    pub fn leads_last(&self) -> bool {
+        self.shared.options.leads_last
+    }
+
     /// Rejects actions that a node of an older build may be unable to read.
     pub(super) fn check_level(&self, actions: &[Action]) -> Result<(), ProposeError> {
         let needed = actions.iter().map(wire::required_level).max().unwrap_or_default();

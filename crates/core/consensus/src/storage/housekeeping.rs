@@ -143,8 +143,8 @@ fn check_disk_space(admin: &Admin, wal: &Wal) -> bool {
     is_low
 }
 
-/// Hands leadership over if this leader's state is wrong or its disk is low. If no node takes over, the next
-/// slow tick tries again.
+/// Hands leadership over if this leader's state is wrong, its disk is low, or it leads last. If no node takes
+/// over, the next slow tick tries again.
 async fn hand_over_if_unfit(admin: &Admin, out_of_service: bool, is_disk_low: bool) {
     if out_of_service {
         tracing::error!("this leader is out of service: it hands leadership over");
@@ -153,11 +153,15 @@ async fn hand_over_if_unfit(admin: &Admin, out_of_service: bool, is_disk_low: bo
     }
 
     // This leader can still serve, so it keeps leadership unless it finds a replacement.
-    if is_disk_low
-        // Any voter will do that would lead and can trade as much; no keys need to be tried first.
-        && let Some(successor) = admin.find_replacement(&BTreeSet::new(), |_| true).await
-        && admin.hand_over(Some(successor), None).await.is_ok()
-    {
+    if !is_disk_low && !admin.shared.options.leads_last {
+        return;
+    }
+
+    // Any voter will do that would lead and can trade as much; no keys need to be tried first.
+    let Some(successor) = admin.find_replacement(&BTreeSet::new(), |_| true).await else { return };
+    if !is_disk_low {
+        admin.resign(Some(successor), "this node leads last").await;
+    } else if admin.hand_over(Some(successor), None).await.is_ok() {
         tracing::warn!(%successor, "the disk of this leader is almost full: it handed leadership over");
     }
 }

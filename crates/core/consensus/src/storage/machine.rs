@@ -282,6 +282,7 @@ impl Machine {
 
         // `interest` selects the events that this node's subscribers need. It is in no snapshot.
         state.listen(interest);
+        state.keep_holder_changes();
         *current = state;
         self.note_batch(true);
         drop(current);

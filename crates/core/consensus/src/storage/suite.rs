@@ -89,6 +89,7 @@ impl StoreBuilder<TypeConfig, LogStore, Machine> for Builder {
             newest_level: FeatureLevel::NEWEST,
             first_users: crate::FirstUsers::default(),
             is_exposed: false,
+            leads_last: false,
             pid: 0,
         };
         let shared = Shared::new(NodeId(0), Contact::default(), Origin::default(), options, environment);

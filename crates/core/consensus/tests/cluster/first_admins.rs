@@ -171,7 +171,7 @@ async fn older_founder_is_refused() {
     cluster.kill(3).await;
     cluster.levels.insert(3, FeatureLevel(5));
     cluster.start(3).await;
-    assert!(init(&cluster).await.unwrap_err().to_string().contains("does not know access.first_admins"));
+    assert!(init(&cluster).await.unwrap_err().to_string().contains("does not know first users"));
 }
 
 #[tokio::test(start_paused = true)]

@@ -70,6 +70,18 @@ pub(super) const RUNBOOKS: &[Runbook] = &[
         manual: "security.md#enforce-permissions",
     },
     Runbook {
+        code: "alerts_off",
+        severity: "warning",
+        meaning: "The cluster has a live venue, but no receiver of notifications, and nobody has read its metrics \
+                  for an hour. A lost stop would go unnoticed.",
+        steps: &[
+            "Add a receiver with `tenure setup notify`, or let Prometheus scrape the nodes.",
+            "If your monitor runs `tenure check health` instead, run \
+             `tenure safeguard accept-absence alerts --reason WHY`.",
+        ],
+        manual: "monitoring.md#get-notified",
+    },
+    Runbook {
         code: "secret_readable",
         severity: "warning",
         meaning: "Every user of a node's machine can read a file with a password or a key. The node checks that \

@@ -188,6 +188,13 @@ fn open_cluster_is_critical_if_it_is_exposed() {
 }
 
 #[test]
+fn live_venue_needs_alerts() {
+    let unheard = SafeguardRecords { unheard: true, enforced: true, ..dev(0) };
+    assert_eq!(found(unheard.clone()), "");
+    assert_eq!(found(SafeguardRecords { live: true, ..unheard }), "alerts_off");
+}
+
+#[test]
 fn live_venue_needs_backups() {
     let live = |at_ms, jobs| found(SafeguardRecords { live: true, enforced: true, jobs, ..dev(at_ms) });
     assert_eq!(live(BACKUP_AGE_MS_MAX, Vec::new()), "");

@@ -185,7 +185,7 @@ impl Moment {
 }
 
 /// Returns the holder of a key as text. Libraries that build a lock from a hash name the holder in a field.
-fn holder_of(entry: &Entry) -> String {
+pub(crate) fn holder_of(entry: &Entry) -> String {
     let mut holder = match &entry.value {
         Value::String(value) => String::from_utf8_lossy(value).into_owned(),
         Value::Hash(fields) => {

@@ -18,3 +18,7 @@ pub const ELECTION_VACANT_MS: u64 = 30_000;
 /// restart of three candidates stays below it.
 pub const ELECTION_FLAPPING_CHANGES: usize = 5;
 pub const ELECTION_FLAPPING_WINDOW_MS: u64 = 300_000;
+
+/// Memory for the recent changes of holders, from which a watch resumes. It is enough for some 20,000, and
+/// one message can have them all.
+pub const HOLDER_CHANGES_BYTES_MAX: usize = 2 << 20;

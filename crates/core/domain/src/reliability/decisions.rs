@@ -19,10 +19,12 @@ pub enum Safeguard {
     FailoverDrill = 1,
     RestoreDrill = 2,
     Permissions = 3,
+    Alerts = 4,
 }
 
 impl Safeguard {
-    pub const ALL: [Self; 4] = [Self::Backups, Self::FailoverDrill, Self::RestoreDrill, Self::Permissions];
+    pub const ALL: [Self; 5] =
+        [Self::Backups, Self::FailoverDrill, Self::RestoreDrill, Self::Permissions, Self::Alerts];
 }
 
 impl From<JobKind> for Safeguard {

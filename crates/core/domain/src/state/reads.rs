@@ -161,6 +161,11 @@ impl State {
         self.keys.events_mut().interest = interest;
     }
 
+    /// Keeps the changes of holders from now on.
+    pub fn keep_holder_changes(&mut self) {
+        self.keys.keep_holder_changes(self.clock.serial);
+    }
+
     /// Returns the events since the last call, in the order of the log.
     pub fn take_events(&mut self) -> Vec<Event> {
         self.keys.events_mut().take()

@@ -3,12 +3,14 @@
 
 use access::{Caller, ReadScope};
 use domain::{LeasePrefix, Role};
+use futures_util::TryStreamExt;
 use futures_util::stream::BoxStream;
 use tonic::{Request, Response, Status};
 use wire::v1::{self, lease_service_server::LeaseService};
 
 use super::guard::{Guarded, guarded};
 use crate::limits::LIST_ROWS_MAX;
+use crate::write_id::WriteId;
 
 guarded! {
     LeaseService {
@@ -48,6 +50,7 @@ guarded! {
 
         // The audit history is for people. A bot that uses the command line would fill it.
         if !matches!(self.gate.role(&Caller::current()), Some(Role::Operator | Role::Admin)) {
+            WriteId::keep_as_sent(&mut request);
             request.get_mut().reason = None;
         }
         if request.get_ref().reason.is_some() {
@@ -64,6 +67,10 @@ guarded! {
     }
 
     async fn watch(&self, request: Request<v1::WatchRequest>) -> Result<Response<Self::WatchStream>, Status> {
+        if request.get_ref().prefix.is_some() {
+            return self.watch_within_scope(request).await;
+        }
+
         let name = request.get_ref().name.clone();
         self.lease(&name)?;
         let changes = self.service.watch(request).await?.into_inner();
@@ -73,6 +80,20 @@ guarded! {
 }
 
 impl<S: LeaseService> Guarded<S> {
+    /// Watches a prefix, without the leases that the caller may not see. Its scope can change meanwhile.
+    async fn watch_within_scope(
+        &self,
+        request: Request<v1::WatchRequest>,
+    ) -> Result<Response<BoxStream<'static, Result<v1::WatchResponse, Status>>>, Status> {
+        let (gate, caller) = (self.gate.clone(), Caller::current());
+        let visible = self.service.watch(request).await?.into_inner().map_ok(move |mut message| {
+            let read_scope = gate.read_scope(&caller);
+            message.changes.retain(|change| read_scope.has_lease(change.name.as_bytes()));
+            message
+        });
+        Ok(Response::new(self.while_allowed(visible, |_, _| true)))
+    }
+
     /// Lists the leases under these prefixes, one prefix after the other.
     async fn list_within(
         &self,

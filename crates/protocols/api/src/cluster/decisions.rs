@@ -75,7 +75,7 @@ impl Cluster {
     ) -> Result<v1::AcceptAbsenceResponse, Status> {
         let name = safeguard_name(request.safeguard());
         let Some(safeguard) = safeguards::from_wire(request.safeguard()) else {
-            let why = "safeguard: must be backups, failover drill, restore drill or permissions";
+            let why = "safeguard: must be backups, failover drill, restore drill, permissions or alerts";
             return Err(Reason::Invalid.status(why));
         };
 

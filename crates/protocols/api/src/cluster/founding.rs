@@ -15,7 +15,7 @@ use crate::refusal::{Reason, from_admin};
 /// Name of the admin that `Init` creates.
 const ADMIN: &str = "admin";
 
-/// What a stranger could reach through a node, by its config file.
+/// What a stranger could reach through a node, and whether anybody would hear of it.
 #[derive(Clone, Debug, Default)]
 pub struct Exposure {
     /// Whether the node has TLS, a listener beyond loopback or a live venue.
@@ -24,6 +24,8 @@ pub struct Exposure {
     pub live_venues: BTreeSet<String>,
     pub has_first_admin: bool,
     pub has_redis_password: bool,
+    /// Whether it has no receiver of notifications, and nobody reads its metrics.
+    pub is_unheard: bool,
 }
 
 impl Cluster {

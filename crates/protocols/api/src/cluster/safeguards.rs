@@ -33,6 +33,7 @@ pub(super) fn records(
         silences: decisions::silences(state, now_ms),
         exposed: exposure.is_exposed,
         live: !exposure.live_venues.is_empty(),
+        unheard: exposure.is_unheard,
     }
 }
 
@@ -63,5 +64,6 @@ fn to_wire(safeguard: Safeguard) -> v1::Safeguard {
         Safeguard::FailoverDrill => v1::Safeguard::FailoverDrill,
         Safeguard::RestoreDrill => v1::Safeguard::RestoreDrill,
         Safeguard::Permissions => v1::Safeguard::Permissions,
+        Safeguard::Alerts => v1::Safeguard::Alerts,
     }
 }

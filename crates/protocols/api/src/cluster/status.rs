@@ -168,6 +168,7 @@ impl Cluster {
                 slow_commit_ms: status.slow_commit.map(millis),
                 cut_off: status.cut_off,
                 lacks_voters,
+                leads_last: self.replica.leads_last(),
                 uptime_ms,
                 level,
                 newest_level: self.replica.newest_level().0,

@@ -81,7 +81,7 @@ async fn renewal_passes_while_all_watches_are_open() {
     let served = Served::new(fixture.replica.clone());
     let channel = served.channel().await;
     let mut leases = LeaseServiceClient::new(channel.clone());
-    let watch = || v1::WatchRequest { name: "desk".into(), progress: false };
+    let watch = || v1::WatchRequest { name: "desk".into(), ..Default::default() };
     let mut watches = Vec::new();
     for _ in 0..STREAMING_CALLS_PER_CONNECTION_MAX {
         watches.push(timeout(WAIT_TIMEOUT, leases.watch(watch())).await.unwrap().unwrap());

@@ -140,7 +140,7 @@ async fn idle_lease_is_repeated_on_request() {
     let fixture = Fixture::new().await;
     let leases = api::Leases::new(fixture.replica.clone(), std::sync::Arc::new(|| 0));
     let watch = async |progress| {
-        let request = Request::new(v1::WatchRequest { name: "desk".into(), progress });
+        let request = Request::new(v1::WatchRequest { name: "desk".into(), progress, ..Default::default() });
         leases.watch(request).await.unwrap().into_inner()
     };
     let token = |message: Result<v1::WatchResponse, Status>| message.unwrap().lease.unwrap().token;

@@ -36,7 +36,10 @@ impl Monitored {
         let cluster_id = group_status.cluster_id?;
 
         let has_quorum = node.vigil.is_recent((node.monotonic)());
-        let down = !has_quorum || (leader(&group_status).is_none() && !group_status.serves);
+
+        // A node that is joining does not know its own address yet.
+        let can_stand_in = group_status.serves && address(&group_status, group_status.node).is_some();
+        let down = !has_quorum || (leader(&group_status).is_none() && !can_stand_in);
         Some(Self { name: master.clone(), cluster_id, group_status, port: node.options.port, down })
     }
 

@@ -106,6 +106,7 @@ impl Config {
             live_venues: self.live_venues(),
             has_first_admin: !self.access.first_admins.is_empty() || !self.access.first_users.is_empty(),
             has_redis_password: self.redis.password_file.is_some(),
+            is_unheard: false,
         }
     }
 

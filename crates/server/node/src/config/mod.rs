@@ -185,6 +185,9 @@ pub struct Raft {
     /// Size of the log after which it takes one, or that of the last snapshot if larger. A restart reads as
     /// much log. At least 1 MiB.
     pub snapshot_bytes: Size,
+    /// Whether this node leads only while no other can, as for a small machine in a third room. It still
+    /// votes, and serves clients.
+    pub leads_last: bool,
 }
 
 impl Default for Raft {
@@ -194,6 +197,7 @@ impl Default for Raft {
             round_trip: Span(Duration::ZERO),
             snapshot_entries: 50_000,
             snapshot_bytes: Size(64 << 20),
+            leads_last: false,
         }
     }
 }

@@ -42,6 +42,7 @@ pub(crate) use self::process::process_usage;
 pub(crate) use self::quorum::QuorumWatch;
 use crate::admission::Admission;
 use crate::exchanges::Exchanges;
+use crate::hazards::Hazards;
 
 /// The sources of all metrics.
 pub(crate) struct Metrics {
@@ -49,6 +50,7 @@ pub(crate) struct Metrics {
     pub controller: Controller,
     pub exchanges: Arc<Exchanges>,
     pub local: Arc<dyn LocalNode>,
+    pub hazards: Hazards,
     pub gate: Gate,
     pub data: PathBuf,
     pub admissions: Vec<Arc<Admission>>,
@@ -113,6 +115,8 @@ impl Metrics {
 
     /// Returns the metrics that have a value and that `caller` may see, sorted by name.
     pub(crate) fn read(&self, caller: &Caller) -> Vec<Family> {
+        self.hazards.note_scrape();
+
         let status = self.replica.status();
         let tenure = self.replica.local().tenure().cloned();
         let seen = ScrapeData {

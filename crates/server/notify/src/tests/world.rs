@@ -183,7 +183,7 @@ impl World {
 
     fn settings(&self, node: u64) -> Settings {
         let receiver = |(name, &kind): (&String, &Kind)| {
-            let target = Target::parse(kind, &format!("http://{name}/?routing_key=key"));
+            let target = Target::parse(kind, &format!("https://{name}/?routing_key=key"));
             let network = Arc::new(Seat { world: self.clone(), node });
             (name.clone(), Receiver { kind, target, network, interval: HEARTBEAT_INTERVAL })
         };

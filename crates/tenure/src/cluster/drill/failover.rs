@@ -69,7 +69,7 @@ pub async fn run(client: &Client, failover: Failover, format: Format) -> Result<
     let route = route(cluster);
     // The route ends with the present leader, and needs at least two voters.
     let [_, .., first_leader] = route[..] else {
-        let message = "the cluster has one voter, so leadership cannot move";
+        let message = "only one voter can lead, so leadership cannot move";
         return drill.refuse(Failure::new(Exit::Refused, "UNHEALTHY", message, "tenure member list")).await;
     };
 
@@ -113,9 +113,12 @@ pub async fn run(client: &Client, failover: Failover, format: Format) -> Result<
     drill.finish(Figures { max_failover_time_ms: millis(objective), failovers: turns }, success).await
 }
 
-/// Returns the voters in the order in which they lead: the present leader last.
+/// Returns the voters in the order in which they lead: the present leader last. A node that leads last takes
+/// no turn.
 fn route(cluster: &Diagnosis) -> Vec<&Node> {
-    let mut voters = Vec::from_iter(cluster.nodes.iter().filter(|node| node.member && node.voter));
+    let mut voters = Vec::from_iter(
+        cluster.nodes.iter().filter(|node| node.member && node.voter && node.leads_last != Some(true)),
+    );
     voters.sort_by_key(|node| Some(node.id) == cluster.leader);
     voters
 }

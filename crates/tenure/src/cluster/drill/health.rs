@@ -49,6 +49,7 @@ pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
         | Code::DrillFailed
         | Code::HistoryIncomplete
         | Code::PermissionsOff
+        | Code::AlertsOff
         | Code::SecretReadable
         | Code::KeyWithdraws
         | Code::TokenExpiring => Effect::Harmless,

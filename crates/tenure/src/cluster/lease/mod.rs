@@ -5,6 +5,7 @@
 
 mod hand_over;
 mod state;
+mod watch;
 
 use std::time::{Duration, Instant};
 
@@ -82,11 +83,9 @@ pub enum Lease {
         /// Name of the lease.
         name: String,
     },
-    /// Show a lease now and after each change. Continues when nodes fail.
-    Watch {
-        /// Name of the lease.
-        name: String,
-    },
+    /// Show a lease now and after a change, or every change of the leases with a prefix. Continues when nodes
+    /// fail.
+    Watch(watch::Watch),
     /// Ask the holder to stop gracefully, and wait until its standby has the lease.
     HandOver(hand_over::HandOver),
     /// Read and change the state that a lease keeps for its next holder.
@@ -181,13 +180,14 @@ pub async fn run(client: &Client, lease: Lease, format: Format) -> Result<()> {
             let view = View::from(client.get_lease(&name).await?);
             print(format, &view)?;
             if view.holder.is_none() {
-                return Err(free(&view.name).into());
+                let message = describe_free(client, &name).await;
+                return Err(Failure { message, ..free(&view.name) }.into());
             }
             Ok(())
         }
         Lease::List => list(client, format).await,
         Lease::History { name } => super::election::history(client, name, format).await,
-        Lease::Watch { name } => watch(client, name, format).await,
+        Lease::Watch(arguments) => watch::run(client, arguments, format).await,
         Lease::HandOver(arguments) => hand_over::run(client, arguments, format).await,
         Lease::State(state) => state::run(client, state, format).await,
         Lease::Exec(_) => unreachable!("handled before"),
@@ -279,27 +279,21 @@ async fn list(client: &Client, format: Format) -> Result<()> {
     }
 }
 
-async fn watch(client: &Client, name: String, format: Format) -> Result<()> {
-    let mut changes = client.watch_lease(&name).await?;
-    changes.on_outage(report_outage);
-    loop {
-        let view = view(changes.message().await?);
-        match format {
-            // A stream is one document a line, with `json` too.
-            Format::Json | Format::Jsonl => Format::Jsonl.many(&[view], table)?,
-            Format::Table => format.one(&view, |lease| {
-                let mut line = Table::default();
-                let holder = lease.holder.clone().unwrap_or_else(|| "(free)".into());
-                line.row([lease.name.clone(), holder, or_dash(lease.token), or_dash(lease.remaining_ms)]);
-                line
-            })?,
-        }
-    }
-}
-
 /// Reports that no node accepts a watch.
 pub fn report_outage(error: &Error) {
     eprintln!("tenure: {}; retrying", Failure::from(error.clone()).message);
+}
+
+/// Says that a lease is free, and whether a Redis client holds its name in the wrong database.
+pub async fn describe_free(client: &Client, name: &str) -> String {
+    let request = v1::GetRequest { name: name.into() };
+    let found = client.call_any(async |node| Client::leases(node).get(request.clone()).await).await;
+    match found.ok().and_then(|found| found.other_database) {
+        Some(database) => format!(
+            "{name} is free; database {database} has a key of this name, but leases are in database 0"
+        ),
+        None => format!("{name} is free"),
+    }
 }
 
 fn free(name: &str) -> Failure {

@@ -59,7 +59,7 @@ impl Protocol for Leases {
             }
             // `Call::Inspect`, the only other call of these clients.
             _ => client.get(v1::GetRequest { name }).await.map(|response| {
-                let v1::GetResponse { header, lease } = response.into_inner();
+                let v1::GetResponse { header, lease, .. } = response.into_inner();
                 (Reply::Inspected(lease.and_then(held)), header)
             }),
         };

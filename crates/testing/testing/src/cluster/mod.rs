@@ -152,6 +152,7 @@ impl Cluster {
             pid: 0,
             first_users: self.first_users.clone(),
             is_exposed: false,
+            leads_last: false,
         };
 
         let contact = member(address).contact();

@@ -91,7 +91,11 @@ impl LeaseService for Answers {
     }
 
     async fn get(&self, request: Request<v1::GetRequest>) -> Reply<v1::GetResponse> {
-        Ok(Response::new(v1::GetResponse { header: header(), lease: lease(request.into_inner().name) }))
+        Ok(Response::new(v1::GetResponse {
+            header: header(),
+            lease: lease(request.into_inner().name),
+            other_database: None,
+        }))
     }
 
     async fn acquire(&self, _: Request<v1::AcquireRequest>) -> Reply<v1::AcquireResponse> {

@@ -247,6 +247,7 @@ fn field_of_default<'a>(source: &'a Source, owner: &ItemStruct, field: &Field) -
 fn shown_value(source: &Source, value: &Expr) -> Result<String> {
     let written = match (value, path(value).as_slice()) {
         (_, [name]) if name == "None" => return Ok(NONE.into()),
+        (Expr::Lit(syn::ExprLit { lit: syn::Lit::Bool(flag), .. }), _) => flag.value.to_string(),
         // `Mode::Off`
         (_, [owner, variant]) if source.enumeration(owner).is_some() => spelled(variant),
         (Expr::Call(call), _) if path(&call.func) == ["Vec", "new"] => return Ok(NONE.into()),

@@ -41,6 +41,7 @@ tenure_tolerated_problems:
   - drill_overdue
   - drill_failed
   - permissions_off
+  - alerts_off
   - secret_readable
   - key_withdraws
   - election_endless

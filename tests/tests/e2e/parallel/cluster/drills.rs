@@ -107,7 +107,7 @@ fn lesser_roles_drill_under_tls() {
         };
         let admin = log_in("root", "--role admin").await?;
         let operator = log_in("drill", "--role operator --lease-prefix tenure-drill").await?;
-        let puller = log_in("puller", "--role backup --all-leases --all-accounts").await?;
+        let puller = log_in("puller", "--role backup").await?;
         run(&admin, "user enforce on --reason test").await?.expect(0, "")?;
         let point = directories.back_up(&puller).await?;
 

@@ -114,7 +114,7 @@ fn removed_leader_as_first_endpoint_works() {
         let cli = tests::cli::Cli::new(&endpoints);
         cli.json(&["lease", "acquire", "desk", "--holder", "alice", "--ttl", "10m"]).await?;
 
-        let request = v1::WatchRequest { name: "desk".into(), progress: false };
+        let request = v1::WatchRequest { name: "desk".into(), ..Default::default() };
         let mut lease = grpc::leases(cluster.api(leader))?.watch(request).await?.into_inner();
         let mut orders =
             grpc::orders(cluster.api(leader))?.watch(v1::WatchOrdersRequest::default()).await?.into_inner();

@@ -8,6 +8,7 @@ mod diagnosis;
 mod drills;
 pub(crate) mod faults;
 mod leadership;
+mod leads_last;
 mod members;
 mod mistakes;
 mod notifications;

@@ -77,6 +77,14 @@ fn replies_equal_those_of_releases() {
             recording.active.http.retain(|exchange| exchange.request != "GET /");
             recording.before_init.http.retain(|exchange| exchange.request != "GET /");
 
+            // Up to 0.6.0 a node without a cluster passed the probes of a load balancer, although it serves
+            // no key.
+            for RedisExchange(request, reply) in &mut recording.before_init.redis {
+                if ["PING", "ROLE"].contains(&&*request[0]) {
+                    *reply = "-LOADING No Raft leader; command not executed".into();
+                }
+            }
+
             recording.active.http.iter_mut().for_each(|exchange| keep_old_defaults(&mut exchange.body));
 
             let present = replay(&recording).await.with_context(|| file.display().to_string())?;

@@ -113,7 +113,7 @@ fn lease_watch_reports_every_change() {
         let cluster = Cluster::start().await?;
         let mut leases = grpc::leases(cluster.api(2))?;
         let mut changes =
-            leases.watch(v1::WatchRequest { name: "desk".into(), progress: false }).await?.into_inner();
+            leases.watch(v1::WatchRequest { name: "desk".into(), ..Default::default() }).await?.into_inner();
         let mut next = async || -> Result<Option<String>> {
             let change = tokio::time::timeout(Duration::from_secs(10), changes.message()).await;
             let change = change.context("no change was reported")??.context("the stream ended")?;

@@ -206,7 +206,7 @@ fn late_grant_starts_no_program() {
         let pid = cluster.pid(node).await?;
         let other = cluster.followers().await?[1];
         let mut changes = grpc::leases(cluster.api(other))?
-            .watch(v1::WatchRequest { name: "desk".into(), progress: false })
+            .watch(v1::WatchRequest { name: "desk".into(), ..Default::default() })
             .await?
             .into_inner();
         let mut next_holder = async || -> Result<Option<String>> {

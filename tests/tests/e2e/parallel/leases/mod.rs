@@ -6,5 +6,6 @@ mod exec;
 mod exec_failover;
 mod exec_faults;
 mod holder_and_leader_killed;
+mod holders;
 mod standbys;
 mod take_over;

@@ -167,7 +167,10 @@ fn node_check_warns_of_root_only_files() {
         };
 
         expect(0o600, is_root).await?;
-        expect(0o644, false).await?;
+
+        std::fs::set_permissions(&password, Permissions::from_mode(0o644))?;
+        let readable = cli.run(&["node", "check", path]).await?;
+        ensure!(readable.code == 1 && readable.stderr.contains("readable by every user"), "{readable:?}");
 
         // systemd creates this file when it starts the node.
         std::fs::write(&file, text(Path::new("/run/credentials/tenure.service/no-such-file")))?;

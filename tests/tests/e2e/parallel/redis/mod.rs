@@ -13,5 +13,6 @@ mod messages;
 mod refused_writes;
 mod scripts;
 mod sentinel;
+mod snippets;
 mod three_masters;
 mod transactions;

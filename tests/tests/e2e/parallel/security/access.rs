@@ -353,7 +353,7 @@ fn stream_ends_with_the_right() {
         let cluster = Cluster::start().await?;
         let tokens = add_roles(&cluster).await?;
         enforce(&cluster, &tokens[3]).await?;
-        let mut request = Request::new(v1::WatchRequest { name: "desk/a".into(), progress: false });
+        let mut request = Request::new(v1::WatchRequest { name: "desk/a".into(), ..Default::default() });
         let value: MetadataValue<Ascii> = format!("Bearer {}", tokens[0]).parse()?;
         request.metadata_mut().insert("authorization", value);
         let mut watch = grpc::leases(cluster.api(1))?.watch(request).await?.into_inner();

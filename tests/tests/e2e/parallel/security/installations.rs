@@ -42,7 +42,9 @@ async fn check_installation(pattern: &str) -> Result<()> {
     let (nodes, authority) = start(pattern, directory.path(), ports.base).await?;
     let stranger = Cli::of_nodes(&nodes).with_authority(&authority.certificate());
 
-    let founded = stranger.json(&["init"]).await?;
+    // `init` changes nothing until every node answers.
+    let founded =
+        wait::until(SERVES_WITHIN, "init", async || stranger.json(&["init"]).await.map(Some)).await?;
     let admin = stranger.clone().with_token(founded["admin_token"].as_str().context("the admin's token")?);
     wait::until(SERVES_WITHIN, "a healthy cluster", async || {
         Ok((admin.run(&["check", "health"]).await?.code == 0).then_some(()))
@@ -91,7 +93,7 @@ async fn start(pattern: &str, directory: &Path, base_port: u16) -> Result<(Vec<N
         // An operator makes the directory of a mounted disk, or a container engine that of a volume.
         std::fs::create_dir(&file.data)?;
     }
-    Ok((node::start_all(files).await?, authority))
+    Ok((files.into_iter().map(NodeFile::launch).collect::<Result<_>>()?, authority))
 }
 
 async fn check_http(port: u16, client: &tls::Client) -> Result<()> {
@@ -109,8 +111,9 @@ async fn check_http(port: u16, client: &tls::Client) -> Result<()> {
         ensure!(["200", "503"].contains(&&*status_of("GET", path).await?), "{path} is closed");
     }
 
-    // The description of the API shows nothing of this cluster.
-    let has_data = |path: &str| path.starts_with("/api/") && !path.contains("openapi");
+    // One describes the API, and the other tells a client that it has to log in.
+    let has_data =
+        |path: &str| path.starts_with("/api/") && !path.contains("openapi") && path != "/api/v1/access";
     for (verb, path) in routes().into_iter().filter(|(_, path)| has_data(path)) {
         let status = status_of(verb, &path.replace(['{', '}', '*'], "")).await?;
         ensure!(status == "401", "{verb} {path} answers {status}");

@@ -539,10 +539,10 @@ async fn watch(port: u16, reigns: Arc<Mutex<Reigns>>) {
 
 /// Records the changes of the lease that one node reports. Returns only with an error, when the watch ends.
 async fn record_changes(port: u16, reigns: &Mutex<Reigns>) -> Result<()> {
-    let request = v1::WatchRequest { name: LEASE.into(), progress: false };
+    let request = v1::WatchRequest { name: LEASE.into(), ..Default::default() };
     let mut changes = grpc::leases(port)?.watch(request).await?.into_inner();
     let mut before = None;
-    while let Some(v1::WatchResponse { header, lease }) = changes.message().await? {
+    while let Some(v1::WatchResponse { header, lease, .. }) = changes.message().await? {
         let token = lease.and_then(|lease| lease.token);
         let serial = header.context("the response has no header")?.serial;
         reigns.lock().unwrap_or_else(PoisonError::into_inner).heard(before, serial, token);

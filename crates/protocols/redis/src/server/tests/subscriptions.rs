@@ -60,7 +60,7 @@ async fn unsubscribed_client_gets_only_replies() {
             timeout(WAIT_TIMEOUT, client.read_buf(&mut received)).await.expect("in time").unwrap();
         }
         let received = String::from_utf8(received).unwrap();
-        let in_order = "$11\r\nunsubscribe\r\n$14\r\n+switch-master\r\n:0\r\n+OK 2 usable Sentinels";
+        let in_order = "$11\r\nunsubscribe\r\n$14\r\n+switch-master\r\n:0\r\n+OK 3 usable Sentinels";
         assert!(received.contains(in_order), "{received:?}");
     }
 }

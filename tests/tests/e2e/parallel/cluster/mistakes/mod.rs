@@ -9,6 +9,7 @@ mod cluster;
 
 use std::collections::BTreeMap;
 use std::fs;
+use std::os::unix::fs::PermissionsExt;
 
 use anyhow::{Context, Result, ensure};
 use rustix::process::Signal;
@@ -92,7 +93,9 @@ async fn try_mistake(cluster: &mut SecuredCluster, kind: Kind, rng: &mut Rng) ->
     // Each file is replaced by a new one, which also undoes a change of its permissions.
     for (bytes, file) in saved {
         let new = file.with_extension("new");
-        fs::write(&new, bytes).and_then(|()| fs::rename(new, file))?;
+        fs::write(&new, bytes)?;
+        fs::set_permissions(&new, fs::Permissions::from_mode(0o600))?;
+        fs::rename(new, file)?;
     }
     fs::remove_dir_all(cluster.backups())?;
     let is_green = || async {
@@ -139,7 +142,7 @@ async fn noticed_by(
     };
 
     if refused.is_some() {
-        let codes = ["certificate_unusable", "peer_connection_failed", "restart_unsafe"];
+        let codes = ["certificate_unusable", "peer_connection_failed", "restart_unsafe", "secret_readable"];
         return wait::until(WITHIN, "a problem in the status", || async {
             let problems = cluster.cli.status().await?.problems;
             Ok(problems
