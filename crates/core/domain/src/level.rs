@@ -305,7 +305,8 @@ pub const REVERSALS_WITHOUT_STOPS: FeatureLevel = FeatureLevel(9);
 /// From this level on, the time in which a bot's next stop is due ends with the last renewal of its lease.
 pub const STOPS_DUE_UNTIL_RENEWAL: FeatureLevel = FeatureLevel(9);
 
-/// From this level on, a stop that is placed again keeps a stand-in's distance from the market.
+/// From this level on, a stop that is placed again keeps a stand-in's distance from the market. So can one
+/// that the market has passed.
 pub const REINSTATED_STOPS_FOLLOW_MARKET: FeatureLevel = FeatureLevel(9);
 
 /// From this level on, a mass cancel can take the protective stops of futures accounts.

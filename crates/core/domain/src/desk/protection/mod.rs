@@ -43,7 +43,7 @@ pub(crate) use events::{Event, on};
 pub(crate) use exits::{can_be_made_reducing, check_with_waivers, reverses_without_stop, waivers};
 pub(crate) use incidents::limit_against_exit;
 pub(crate) use lost_stops::{lost_stop, lost_stops};
-pub(crate) use owed_stops::{awaits_bot, owed_quantity, owed_stop, owing_positions};
+pub(crate) use owed_stops::{awaits_bot, owed_quantity, owed_stop, owing_positions, passed_spot_stop};
 pub(crate) use position_stops::{
     Counted, current_holder, is_leaving, is_standing_stop, position_losing_stop,
 };

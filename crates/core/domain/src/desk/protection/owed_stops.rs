@@ -7,7 +7,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Counted, LostStop, PositionStops, lost_stop, position_stops, stop_habits, watches};
+use super::{Counted, LostStop, PositionStops, lost_stop, lost_stops, position_stops, stop_habits, watches};
 use crate::desk::{DeskMut, DeskView};
 use crate::limits::{ORDERS_BEFORE_LATE_ENTRY_MAX, STAND_IN_WAIT_MS, UNCOVERED_MS_MAX};
 use crate::orders::order::Sender;
@@ -366,6 +366,23 @@ pub(crate) fn owed_quantity(desk: DeskView<'_>, key: &PositionKey) -> Total {
     }
 }
 
+/// Returns a Spot stop-limit that the market has passed. It gives no cover, and locks the coins that a
+/// stand-in would need.
+pub(crate) fn passed_spot_stop(desk: DeskView<'_>, key: &PositionKey) -> Option<OrderId> {
+    if desk.clock.level < level::REINSTATED_STOPS_FOLLOW_MARKET {
+        return None;
+    }
+
+    let is_passed = |stop: &&Row| {
+        (stop.market, stop.side()) == (Market::Spot, Some(Side::Sell))
+            && desk.orders.is_resting(stop)
+            && !desk.has_firm_cancel(stop)
+            && lost_stops::is_lost_to_market(desk, key, stop)
+    };
+    let stops = PositionStops::of(desk, key);
+    stops.of_kind(StopKind::StopLoss).find(is_passed).map(|stop| stop.id)
+}
+
 /// Returns whether a stand-in stop is needed, or can be once the outcomes of the position's exits are known.
 fn lacks_cover(desk: DeskView<'_>, key: &PositionKey) -> bool {
     if PositionStops::of(desk, key).is_covered_by(Counted::Confirmed) {
@@ -379,6 +396,7 @@ fn lacks_cover(desk: DeskView<'_>, key: &PositionKey) -> bool {
         is_exit && (is_ending || !desk.orders.is_resting(order))
     };
     !desk.is_dust(key, owed_quantity(desk, key))
+        || passed_spot_stop(desk, key).is_some()
         || desk.orders.open_in(&key.account, &key.symbol).iter().any(is_undecided)
 }
 

@@ -98,12 +98,17 @@ fn due_step(desk: DeskView<'_>, key: &PositionKey, present: TermAndTime) -> Opti
     }
 
     let owed = protection::owed_stop(desk, key)?;
-    let is_due = owed.attempts < REINSTATEMENTS_MAX
+    let can_pay = owed.attempts < REINSTATEMENTS_MAX
         && own_stops.len() < STAND_INS_MAX
-        && !desk.is_dust(key, quantity_to_place(desk, key).into())
         && !protection::awaits_bot(desk, key, present.now)
         && !is_held_back(desk, key, &owed.terms, present);
-    is_due.then_some(StandInStep::Place { attempts: owed.attempts })
+
+    // The bot would have moved a passed stop with its next one. Once lifted, it returns below the market.
+    let step = match desk.is_dust(key, quantity_to_place(desk, key).into()) {
+        true => StandInStep::Withdraw(protection::passed_spot_stop(desk, key)?),
+        false => StandInStep::Place { attempts: owed.attempts },
+    };
+    can_pay.then_some(step)
 }
 
 // Placing.

@@ -97,7 +97,20 @@ pub(super) fn surplus_stand_in(record: &Record, finding: &Finding<'_>) -> Option
         .bare_after(stop)
         .is_none_or(|bare| bare.end <= stop.closed_ms && !record.is_bare(&stop.strategy, stop.closed_ms));
     let is_surplus = (record.is_of_cluster(stop) || is_left) && leaves_cover;
-    Some(finding.harm == Harm::LateCancel && is_surplus)
+    Some(finding.harm == Harm::LateCancel && (is_surplus || has_made_room(record, stop)))
+}
+
+/// Returns whether a Spot stop-limit that the market had passed gave its coins to another stop or to an exit,
+/// after its bot was kept from moving it.
+fn has_made_room(record: &Record, stop: &Order) -> bool {
+    let before = record.flat_ms(&stop.strategy, stop.closed_ms)..stop.closed_ms;
+    let has_cause = was_refused(record, &stop.strategy, &before) || was_obstructed(record, stop, &before);
+
+    let after = stop.closed_ms..stop.closed_ms + RECOVERY_MS;
+    let has_successor = record.orders.iter().any(|next| {
+        next.strategy == stop.strategy && next.quantity < Decimal::ZERO && after.contains(&next.placed_ms)
+    });
+    !record.is_futures && stop.triggered_ms < stop.closed_ms && has_cause && has_successor
 }
 
 /// Excuses a control that returned if its release followed a command that no node had confirmed. That command

@@ -92,10 +92,7 @@ impl Excuse {
             name: "a stand-in stop followed a flatten or an obstacle, for a bare position",
             applies: decision::stand_in,
         },
-        Self {
-            name: "a stop of the cluster went when no position needed it",
-            applies: decision::surplus_stand_in,
-        },
+        Self { name: "a stop went that protected nothing", applies: decision::surplus_stand_in },
         Self {
             name: "a delayed command that no node had confirmed still restricts trading",
             applies: decision::delayed_switch,
