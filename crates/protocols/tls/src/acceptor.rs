@@ -6,7 +6,7 @@
 
 use std::io;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
 use tokio::net::TcpStream;
 use tokio::runtime::Handle;
@@ -18,7 +18,7 @@ use crate::credentials::owner;
 use crate::failures::{Failures, late, reason};
 use crate::handshakes::Handshakes;
 use crate::limits::HANDSHAKE_TIMEOUT;
-use crate::{Keyring, Owner};
+use crate::{Closer, Keyring, Owner};
 
 /// First byte of every TLS connection: a handshake record. No protocol of a node begins with it.
 const HANDSHAKE_RECORD: u8 = 0x16;
@@ -129,6 +129,15 @@ impl Acceptor {
                 }
                 None
             }
+        }
+    }
+
+    /// Ends a connection through `closer` if the CA of its client's certificate is dropped.
+    pub fn follow(&self, accepted: &Accepted, closer: Weak<dyn Closer>) {
+        if let (Some(secured), Either::Right(stream)) = (&self.0, &accepted.stream)
+            && let Some(chain) = stream.get_ref().1.peer_certificates()
+        {
+            secured.keyring.logins.add(chain, closer);
         }
     }
 }

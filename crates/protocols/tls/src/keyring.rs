@@ -1,5 +1,5 @@
 //! The credentials that a node uses now. Replaced files take effect for the next handshake; open connections
-//! stay.
+//! stay, unless their CA is dropped.
 //!
 //! `node` calls [`Keyring::reload`] every few seconds and on request. Files that do not fit together, as in
 //! the middle of a renewal, or that peers or clients would refuse, change nothing: the node keeps the old
@@ -13,11 +13,13 @@ use tokio_rustls::rustls::client::{ResolvesClientCert, Resumption};
 use tokio_rustls::rustls::crypto::CryptoProvider;
 use tokio_rustls::rustls::crypto::ring::{self, kx_group};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
+use tokio_rustls::rustls::server::danger::ClientCertVerifier;
 use tokio_rustls::rustls::sign::{CertifiedKey, SingleCertAndKey};
 use tokio_rustls::rustls::{ClientConfig, RootCertStore, ServerConfig};
 
 use crate::Protocol;
 use crate::credentials::{CertificateInfo, Credentials, Error, Files};
+use crate::logins::Logins;
 use crate::purpose::{Fault, Purpose};
 
 /// The credentials of one node, shared by its listeners and its connections to other nodes.
@@ -25,6 +27,7 @@ pub struct Keyring {
     files: Files,
     purpose: Purpose,
     current: RwLock<Arc<Current>>,
+    pub(crate) logins: Logins,
 }
 
 /// One set of credentials, with the configurations of rustls that are made from it.
@@ -41,7 +44,7 @@ impl Keyring {
     /// and report that.
     pub fn open(files: Files, purpose: Purpose) -> Result<Self, Error> {
         let current = RwLock::new(Arc::new(Current::new(Credentials::load(&files)?, &purpose)));
-        Ok(Self { files, purpose, current })
+        Ok(Self { files, purpose, current, logins: Logins::default() })
     }
 
     /// Fails if peers or clients refuse the certificate in use at this time.
@@ -76,7 +79,11 @@ impl Keyring {
             return Err(self.refusal(faults));
         }
 
+        let authorities = new.authorities.clone();
         *self.current.write() = Arc::new(Current::new(new, &self.purpose));
+        if current.credentials.authorities.roots.iter().any(|old| !authorities.roots.contains(old)) {
+            self.logins.close_refused(&*client_verifier(&authorities, false));
+        }
         Ok(true)
     }
 
@@ -137,15 +144,18 @@ fn server_config(
     authorities: &Arc<RootCertStore>,
     is_optional: bool,
 ) -> ServerConfig {
-    let verifier = WebPkiClientVerifier::builder_with_provider(authorities.clone(), provider());
-    let verifier = if is_optional { verifier.allow_unauthenticated() } else { verifier };
-    let verifier = verifier.build().expect("there is a CA, and no revocation list");
-
+    let verifier = client_verifier(authorities, is_optional);
     let config = ServerConfig::builder_with_provider(provider()).with_safe_default_protocol_versions();
     let config = config.expect("ring supports the default versions").with_client_cert_verifier(verifier);
     let mut config = config.with_cert_resolver(Arc::new(SingleCertAndKey::from(certified.clone())));
     config.alpn_protocols = protocol.alpn();
     config
+}
+
+fn client_verifier(authorities: &Arc<RootCertStore>, is_optional: bool) -> Arc<dyn ClientCertVerifier> {
+    let verifier = WebPkiClientVerifier::builder_with_provider(authorities.clone(), provider());
+    let verifier = if is_optional { verifier.allow_unauthenticated() } else { verifier };
+    verifier.build().expect("there is a CA, and no revocation list")
 }
 
 /// Returns the configuration of a client that accepts these CAs.

@@ -5,6 +5,7 @@ use std::cell::Cell;
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, SystemTime};
 
 use rcgen::{
@@ -24,7 +25,7 @@ use crate::authority::{self, Pair, Request};
 use crate::dialer::{Client, Dialer};
 use crate::limits::{HANDSHAKE_TIMEOUT, HANDSHAKES_MAX};
 use crate::{
-    Acceptor, CertificateInfo, Credentials, Files, Keyring, Mode, Owner, Protocol, Purpose, node_name,
+    Acceptor, CertificateInfo, Closer, Credentials, Files, Keyring, Mode, Owner, Protocol, Purpose, node_name,
 };
 
 const DAY: Duration = Duration::from_secs(86_400);
@@ -264,6 +265,34 @@ async fn replaced_files_take_effect_once_they_fit_together() {
     fs::copy(&expired.certificate, &files.certificate).unwrap();
     fs::copy(&expired.key, &files.key).unwrap();
     assert!(keyring.reload(now).unwrap_err().to_string().contains("has expired"));
+}
+
+impl Closer for AtomicBool {
+    fn close(&self) {
+        self.store(true, Ordering::Relaxed);
+    }
+}
+
+#[tokio::test]
+async fn dropped_authority_ends_only_its_connections() {
+    let (old, new) = (Authority::new("old"), Authority::new("new"));
+    let files = new.issue(Owner::Node(1));
+    fs::write(&files.authority, format!("{}{}", new.pair.certificate, old.pair.certificate)).unwrap();
+    let keyring = keyring(&files);
+    let acceptor = Acceptor::new("test", Protocol::Redis, Mode::Required, keyring.clone(), None);
+
+    let closed = [(); 2].map(|()| Arc::new(AtomicBool::new(false)));
+    for (own, closed) in [old.issue(user()), new.issue(user())].iter().zip(&closed) {
+        let client = Client::load(&files.authority, Some((&own.certificate, &own.key))).unwrap();
+        let (ours, theirs) = connection().await;
+        let connecting = TlsConnector::from(client.0).connect("127.0.0.1".try_into().unwrap(), ours);
+        let (_client, accepted) = tokio::join!(connecting, acceptor.accept(theirs));
+        acceptor.follow(&accepted.unwrap(), Arc::<AtomicBool>::downgrade(closed));
+    }
+
+    fs::write(&files.authority, &new.pair.certificate).unwrap();
+    assert!(keyring.reload(SystemTime::now()).unwrap());
+    assert_eq!(closed.map(|closed| closed.load(Ordering::Relaxed)), [true, false]);
 }
 
 #[test]

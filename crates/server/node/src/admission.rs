@@ -8,12 +8,13 @@ use std::collections::BTreeMap;
 use std::io;
 use std::pin::Pin;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
 use consensus::environment::Requested;
 use futures_util::task::AtomicWaker;
+use tls::Closer;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
@@ -161,9 +162,7 @@ impl Admission {
             return false;
         };
 
-        // The connection's own task closes it: its next read or write fails.
-        idle.is_due.store(true, Ordering::Release);
-        idle.task.wake();
+        idle.close();
         self.evicted.fetch_add(1, Ordering::Relaxed);
         true
     }
@@ -173,7 +172,19 @@ impl Admission {
     }
 }
 
+impl Closer for Eviction {
+    /// The connection's own task closes it: its next read or write fails.
+    fn close(&self) {
+        self.is_due.store(true, Ordering::Release);
+        self.task.wake();
+    }
+}
+
 impl Ticket {
+    pub(crate) fn closer(&self) -> Weak<dyn Closer> {
+        Arc::<Eviction>::downgrade(&self.eviction)
+    }
+
     /// Returns the mark that the server sets at the first request. `None` for a connection beyond the limit.
     pub(crate) fn requested(&self) -> Option<Requested> {
         self.arrival.map(|_| self.eviction.requested.clone())

@@ -37,6 +37,7 @@ impl Incoming {
                     accepted = acceptor.accept(socket) => accepted?,
                     () = poll_fn(|context| ticket.poll_evicted(context)) => return None,
                 };
+                acceptor.follow(&accepted, ticket.closer());
                 Some((accepted, ticket))
             }
         });
