@@ -25,10 +25,17 @@ pub(crate) fn installation(source: &Source, machine: &Machine) -> Result<Install
 
     // Below another root directory, the bot's program is installed by other means.
     let is_this_machine = machine.path("/") == Path::new("/");
-    let notes = if is_this_machine && !command.is_empty() { user.check(&command)? } else { Vec::new() };
+    let (mut notes, private) = match is_this_machine && !command.is_empty() {
+        true => (user.check(&command)?, user.private_files(&command)),
+        false => Default::default(),
+    };
+    notes.extend(
+        private.iter().map(|file| format!("{file} stays private: the bot gets a copy at each start")),
+    );
 
     let directory = PathBuf::from(unit::directory(bot));
     let unit = unit::name(bot);
+    let unit_text = unit::with_credentials(&source.read(&unit)?, bot, &command, &private);
     let file = |path: PathBuf, text: String, mode: u32| File { path, text, owner: Owner::ROOT, mode };
     let endpoints = format!("TENURE_ENDPOINTS={}\n", source.manifest.endpoints.join(","));
     Ok(Installation {
@@ -36,7 +43,7 @@ pub(crate) fn installation(source: &Source, machine: &Machine) -> Result<Install
             file(directory.join(TOKEN), source.read(TOKEN)?, PRIVATE_FILE),
             file(directory.join(AUTHORITY_CERTIFICATE), source.read(AUTHORITY_CERTIFICATE)?, PRIVATE_FILE),
             file(directory.join("bot.env"), endpoints, PRIVATE_FILE),
-            file(Path::new(UNITS).join(&unit), source.read(&unit)?, PRIVATE_FILE),
+            file(Path::new(UNITS).join(&unit), unit_text, PRIVATE_FILE),
         ],
         home: directory.clone(),
         directories: vec![Directory { path: directory, owner: Owner::ROOT, mode: PRIVATE_DIRECTORY }],

@@ -4,13 +4,15 @@
 //! systemd makes up that user at each start. So it owns no file and is in no group, and only the permissions
 //! of others count.
 
-use std::fs::File;
+use std::collections::BTreeSet;
+use std::fs::{File, Metadata};
 use std::io::Read;
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
 
+use super::unit;
 use crate::refusal;
 
 /// The `PATH` of a systemd service.
@@ -26,6 +28,9 @@ const EXECUTE: u32 = 0o1;
 
 /// Length of a script's first line that the kernel reads.
 const INTERPRETER_LINE_BYTES_MAX: u64 = 256;
+
+/// Size of a file that becomes a credential. systemd allows 1 MiB for all those of a unit.
+const CREDENTIAL_BYTES_MAX: u64 = 256 * 1024;
 
 /// The user of a bot's unit.
 pub(super) struct BotUser {
@@ -53,10 +58,30 @@ impl BotUser {
             Some(obstacle) => obstacle,
         };
 
-        let files = arguments.iter().filter(|argument| argument.starts_with('/'));
+        let private = self.private_files(command);
+        let files =
+            arguments.iter().filter(|argument| argument.starts_with('/') && !private.contains(argument));
         let obstacles =
             obstacle.into_iter().chain(files.filter_map(|path| self.obstacle(Path::new(path), READ)));
         Ok(obstacles.map(|why| format!("{why}: the bot fails if it needs that file")).collect())
+    }
+
+    /// Returns the files among the arguments that this user cannot read, and that systemd can hand to it.
+    pub(super) fn private_files(&self, command: &[String]) -> Vec<String> {
+        let is_private = |path: &&str| {
+            let is_small = |file: Metadata| file.is_file() && file.len() <= CREDENTIAL_BYTES_MAX;
+            path.starts_with('/')
+                && unit::quote(path) == *path
+                && Path::new(path).metadata().is_ok_and(is_small)
+                && self.obstacle(Path::new(path), READ).is_some()
+        };
+
+        let paths = command.iter().skip(1).map(|argument| unit::value_of(argument)).filter(is_private);
+        if self.has_drop_in {
+            Vec::new()
+        } else {
+            BTreeSet::from_iter(paths.map(str::to_owned)).into_iter().collect()
+        }
     }
 
     /// Returns why this user cannot run a program. A script must also be readable, and its interpreter
@@ -135,6 +160,17 @@ mod tests {
         assert!(check(&["sh", "-c", "/bin/sh"]).unwrap().is_empty());
         assert_eq!(check(&["/bin/sh", "/no/such/bot.sh", "/tmp"]).unwrap().len(), 2);
         assert!(check(&["/no/such/bot"]).is_err() && check(&["no-such-bot"]).is_err());
+    }
+
+    #[test]
+    fn private_file_needs_no_note() {
+        let file = tempfile::NamedTempFile::new_in("/dev/shm").unwrap();
+        let path = file.path().to_str().unwrap();
+        let command = ["sh", "/etc/passwd", path, &format!("--config={path}")];
+
+        let user = BotUser { own_directory: "/var/lib/bot".into(), has_drop_in: false };
+        assert_eq!(user.private_files(&command.map(str::to_owned)), [path]);
+        assert!(notes(&command, &user.own_directory).unwrap().is_empty());
     }
 
     #[test]

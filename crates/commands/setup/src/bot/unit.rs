@@ -21,7 +21,7 @@ pub(super) fn own_directory(bot: &str) -> String {
 /// Returns the unit that runs `command`, whose first word is the program.
 pub(super) fn text(bot: &str, trader: &str, command: &[String]) -> String {
     let (unit, directory, own_directory) = (name(bot), directory(bot), own_directory(bot));
-    let command = Vec::from_iter(command.iter().map(|argument| quote(argument))).join(" ");
+    let command = line(command);
     format!(
         "# The bot {bot}, active on one machine at a time. `tenure setup bot` writes this file.
 # Settings of your own belong into a drop-in: `systemctl edit {unit}`.
@@ -85,6 +85,31 @@ WantedBy=multi-user.target
     )
 }
 
+/// Returns a unit in which the bot gets these files as credentials: read-only copies that only it can read.
+/// `command` is the end of the unit's command line.
+pub(super) fn with_credentials(text: &str, bot: &str, command: &[String], files: &[String]) -> String {
+    let mut arguments = command.to_vec();
+    let mut loads = String::new();
+    for (number, file) in (1..).zip(files) {
+        // Programs tell the format of a file by the end of its name.
+        let id = format!("{number}-{}", file.rsplit('/').next().unwrap_or_default().replace(':', "-"));
+        loads += &format!("LoadCredential={id}:{file}\n");
+        for argument in arguments.iter_mut().filter(|argument| value_of(argument) == file) {
+            *argument = argument.replace(file, &format!("/run/credentials/{}/{id}", name(bot)));
+        }
+    }
+    text.replacen(&format!("{}\n", line(command)), &format!("{}\n{loads}", line(&arguments)), 1)
+}
+
+/// Returns an argument without a flag that `=` joins to it.
+pub(super) fn value_of(argument: &str) -> &str {
+    argument.split_once('=').filter(|(flag, _)| flag.starts_with('-')).map_or(argument, |(_, value)| value)
+}
+
+fn line(command: &[String]) -> String {
+    Vec::from_iter(command.iter().map(|argument| quote(argument))).join(" ")
+}
+
 /// Quotes an argument of `ExecStart=`, by "Quoting" in systemd.syntax(7) and "Command lines" in
 /// systemd.service(5).
 pub(crate) fn quote(argument: &str) -> String {
@@ -109,6 +134,21 @@ pub(crate) fn quote(argument: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn private_file_becomes_a_credential() {
+        let words = |line: &str| Vec::from_iter(line.split(' ').map(str::to_owned));
+        let command = "bot -c /etc/a.json --log=/etc/a.json.log --keys=/etc/a.json";
+        let unit = text("grid", "grid", &words(&format!("/usr/bin/env -- {command}")));
+
+        let copy = "/run/credentials/tenure-bot-grid.service/1-a.json";
+        let expected = format!(
+            "ExecStart=/usr/bin/env -- bot -c {copy} --log=/etc/a.json.log --keys={copy}\n\
+             LoadCredential=1-a.json:/etc/a.json\n"
+        );
+        assert!(with_credentials(&unit, "grid", &words(command), &words("/etc/a.json")).contains(&expected));
+        assert_eq!(with_credentials(&unit, "grid", &words(command), &[]), unit);
+    }
 
     #[test]
     fn special_characters_are_quoted() {
