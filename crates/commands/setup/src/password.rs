@@ -3,16 +3,24 @@
 //! After the first step the nodes accept both passwords, so the clients can change at their own pace.
 //! `--finish` withdraws the old one. Both steps can be repeated, also after an interruption: the copy of the
 //! old password in `secrets` is written first and removed last, and marks a rotation that has begun.
+//!
+//! The nodes get their files later than a client can read its own. So a running cluster is first told the
+//! new password, as the stored one of the user `default`, and keeps it until `--finish`.
 
 use std::path::{Path, PathBuf};
 
 use anyhow::Result;
+use domain::access::DEFAULT_USER;
 use toml_edit::Item;
 
 use crate::folder::{Folder, OPERATOR, SECRETS};
 use crate::node_file::{self, OLD_REDIS_PASSWORD, REDIS_PASSWORD};
 use crate::report::Report;
-use crate::{complete, refusal, shell};
+use crate::tokens::{Cluster, Running};
+use crate::{block_on, complete, refusal, shell};
+
+/// File in `secrets` that exists while the cluster may store a password of this folder.
+const ANNOUNCED: &str = "announced";
 
 /// The sections of a config file that have a password.
 const LISTENERS: [&str; 2] = ["redis", "sentinel"];
@@ -31,7 +39,7 @@ pub(crate) fn run(Password { directory, finish }: &Password) -> Result<Report> {
     let folder = Folder::open(directory)?;
     folder.check_node_files()?;
 
-    let note = if *finish { withdraw_old(&folder)? } else { add_new(&folder)? };
+    let note = if *finish { withdraw_old(&folder)? } else { begin(&folder)? };
 
     let mut next = Vec::new();
     if *finish {
@@ -57,7 +65,8 @@ pub(crate) fn resume(folder: &Folder) -> Result<Option<String>> {
         let Some(old) = folder.read(node.join(OLD_REDIS_PASSWORD))? else { continue };
         folder.write(secret(OLD_REDIS_PASSWORD), &old)?;
         folder.write(secret(REDIS_PASSWORD), &folder.require(node.join(REDIS_PASSWORD))?)?;
-        add_new(folder)?;
+        folder.write(secret(ANNOUNCED), "")?;
+        folder.write(for_clients(), &add_new(folder)?)?;
 
         let note = "the Redis password was being rotated, so all nodes get both; see `tenure setup password`";
         return Ok(Some(note.into()));
@@ -65,11 +74,47 @@ pub(crate) fn resume(folder: &Folder) -> Result<Option<String>> {
     Ok(None)
 }
 
-/// Makes a new password, or continues with that of a rotation that has begun. Returns a note.
+/// Takes the first step. Returns a note.
+fn begin(folder: &Folder) -> Result<String> {
+    let new = add_new(folder)?;
+    let file = folder.path(for_clients());
+    let file = file.display();
+    if folder.read(for_clients())?.as_ref() == Some(&new) {
+        return Ok(format!("a rotation has begun already, and its new password is in {file}"));
+    }
+
+    let announced = with_cluster(folder, async |cluster| announce(folder, cluster, &new).await);
+    folder.write(for_clients(), &new)?;
+    Ok(match announced {
+        Ok(()) => format!("the new password is in {file}, and the cluster accepts it already"),
+        Err(error) => format!(
+            "the new password is in {file}; give it to the clients once all nodes have it, because the \
+             cluster was not told it: {error}"
+        ),
+    })
+}
+
+async fn announce(folder: &Folder, cluster: &Running<'_>, password: &str) -> Result<()> {
+    let has_password = cluster.user(DEFAULT_USER).is_some_and(|user| user.has_password);
+    if has_password && folder.read(secret(ANNOUNCED))?.is_none() {
+        anyhow::bail!("the user {DEFAULT_USER} has a password of its own");
+    }
+
+    folder.write(secret(ANNOUNCED), "")?;
+    cluster.set_password(DEFAULT_USER, Some(password.trim())).await
+}
+
+fn with_cluster(folder: &Folder, work: impl AsyncFnOnce(&Running<'_>) -> Result<()>) -> Result<()> {
+    block_on(async {
+        let client = folder.client()?;
+        work(&Running::connect(folder, &client, "setup password".into()).await?).await
+    })
+}
+
+/// Gives the nodes' folders a new password, or that of a rotation that has begun, and returns it.
 fn add_new(folder: &Folder) -> Result<String> {
     let (present, kept) = (secret(REDIS_PASSWORD), secret(OLD_REDIS_PASSWORD));
-    let has_begun = folder.read(&kept)?.is_some();
-    if !has_begun {
+    if folder.read(&kept)?.is_none() {
         folder.write(&kept, &folder.require(&present)?)?;
     }
     let old = folder.require(&kept)?;
@@ -86,24 +131,24 @@ fn add_new(folder: &Folder) -> Result<String> {
         })?;
         folder.write(Path::new(&node).join(REDIS_PASSWORD), &new)?;
     }
-
-    let for_clients = Path::new(OPERATOR).join(REDIS_PASSWORD);
-    folder.write(&for_clients, &new)?;
-    let file = folder.path(for_clients);
-    let state = if has_begun { "a rotation has begun already, and its" } else { "the" };
-    Ok(format!(
-        "{state} new password is in {}; give it to the clients once all nodes have it",
-        file.display()
-    ))
+    Ok(new)
 }
 
 /// Removes the old password from the folder. Returns a note.
 fn withdraw_old(folder: &Folder) -> Result<String> {
     // The operator's copy is the last file of the first step.
-    let for_clients = folder.read(Path::new(OPERATOR).join(REDIS_PASSWORD))?;
-    if for_clients.is_some() && for_clients == folder.read(secret(OLD_REDIS_PASSWORD))? {
+    let of_clients = folder.read(for_clients())?;
+    if of_clients.is_some() && of_clients == folder.read(secret(OLD_REDIS_PASSWORD))? {
         let next = format!("tenure setup password {}", shell::path(folder.directory()));
         return Err(refusal("INCOMPLETE", "the first step was interrupted; nothing was changed", &next));
+    }
+
+    if folder.read(secret(ANNOUNCED))?.is_some() {
+        with_cluster(folder, async |cluster| match cluster.user(DEFAULT_USER) {
+            Some(user) if user.has_password => cluster.set_password(DEFAULT_USER, None).await,
+            _ => Ok(()),
+        })?;
+        folder.remove(secret(ANNOUNCED))?;
     }
 
     for node in folder.node_names() {
@@ -128,6 +173,10 @@ fn edit_listeners(folder: &Folder, node: &str, edit: impl Fn(&mut Item)) -> Resu
         }
     }
     folder.write_node_file(node, &document)
+}
+
+fn for_clients() -> PathBuf {
+    Path::new(OPERATOR).join(REDIS_PASSWORD)
 }
 
 fn secret(file: &str) -> PathBuf {

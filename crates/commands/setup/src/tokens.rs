@@ -112,6 +112,27 @@ impl<'a> Running<'a> {
             self.client.call_repeatable(async |node| Client::access(node).add_user(request.clone()).await);
         Ok(added.await.map(drop).map_err(repeatable)?)
     }
+
+    /// Sets or removes a user's password. Returns when the nodes that answer have applied that.
+    pub(crate) async fn set_password(&self, user: &str, password: Option<&str>) -> Result<()> {
+        let hash = password.map(|password| access::password::hash(password.as_bytes(), rand::random()));
+        let request = v1::SetPasswordRequest {
+            user: user.to_owned(),
+            password_hash: hash.map(|hash| hash.as_str().to_owned()).unwrap_or_default(),
+            reason: Some(self.reason.clone()),
+            request_id: request_id(),
+        };
+        let set = self
+            .client
+            .call_repeatable(async |node| Client::access(node).set_password(request.clone()).await);
+        set.await.map_err(repeatable)?;
+
+        // A node answers a read only after it has applied every earlier write.
+        for (address, _) in self.client.channels() {
+            let _ = list_users(&self.client.at(vec![address.clone()])?).await;
+        }
+        Ok(())
+    }
 }
 
 impl Cluster for Running<'_> {

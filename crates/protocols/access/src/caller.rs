@@ -9,7 +9,7 @@ use std::fmt;
 use std::net::IpAddr;
 
 use domain::limits::TEXT_BYTES_MAX;
-use domain::{Permission, Serial, TokenHash, UserName};
+use domain::{PasswordHash, Permission, Serial, TokenHash, UserName};
 
 tokio::task_local! {
     static CALLER: Caller;
@@ -43,10 +43,8 @@ pub enum Proof {
         id: Serial,
         hash: TokenHash,
     },
-    /// Password of the user who was added with this serial.
-    Password {
-        added: Serial,
-    },
+    /// Password with this hash. Its salt tells it from the same password of a later user of that name.
+    Password(PasswordHash),
     /// The password in the node's configuration file, for the user `default`.
     NodePassword,
 }
@@ -95,7 +93,7 @@ impl fmt::Display for Proof {
         match self {
             Self::Certificate => write!(f, "certificate"),
             Self::Token { id, .. } => write!(f, "token {id}"),
-            Self::Password { .. } | Self::NodePassword => write!(f, "password"),
+            Self::Password(_) | Self::NodePassword => write!(f, "password"),
         }
     }
 }

@@ -341,8 +341,7 @@ impl Gate {
             Proof::Token { hash, .. } => {
                 access.tokens.get(hash).is_some_and(|token| !token.is_expired((self.0.wall_ms)()))
             }
-            // The serial distinguishes the user from a later one with the same name.
-            Proof::Password { added } => found.added == *added && found.password.is_some(),
+            Proof::Password(hash) => found.password.as_ref() == Some(hash),
         };
         if is_valid { Ok(&found.rights) } else { Err(Refused::LoginEnded) }
     }
@@ -445,8 +444,8 @@ impl Gate {
     pub fn password_login(&self, user: &str) -> Option<Login> {
         let access = self.0.access.borrow();
         let user: UserName = user.parse().ok()?;
-        let found = access.users.get(&user).filter(|user| user.password.is_some())?;
-        Some(Login { proof: Proof::Password { added: found.added }, user })
+        let hash = access.users.get(&user)?.password.clone()?;
+        Some(Login { proof: Proof::Password(hash), user })
     }
 
     /// Checks a password without blocking. If the result is not cached, the caller gets a verification to

@@ -39,7 +39,7 @@ pub(crate) struct Client {
     pub(crate) login: Mutex<Option<Login>>,
     /// The password of the listener with which it has logged in, if any.
     pub(crate) password: Mutex<Option<Mark>>,
-    /// Notified when `CLIENT KILL` or the withdrawal of its password ends this connection.
+    /// Notified to end this connection, as by `CLIENT KILL`.
     pub(crate) killed: Notify,
     pub(crate) mailbox: Mailbox,
     pub(crate) blocked: Blocked,
@@ -63,6 +63,10 @@ impl Client {
         self.command.store(command, Relaxed);
         self.database.store(database, Relaxed);
         self.protocol.store(if protocol == Protocol::Resp3 { 3 } else { 2 }, Relaxed);
+    }
+
+    pub(crate) fn is_silent_since(&self, wall_ms: i64) -> bool {
+        self.active_ms.load(Relaxed) < wall_ms
     }
 
     pub(crate) fn note_subscriptions(&self, subscriptions: &Subscriptions) {

@@ -5,6 +5,7 @@
 //! client is made.
 
 use std::future::Future;
+use std::time::Duration;
 
 use consensus::{EventBatch, SubscriberCounter};
 use domain::{Action, Answer, Interest, NodeId, Serial};
@@ -49,6 +50,9 @@ pub trait Group: Clone + Send + Sync + 'static {
 
     /// Returns whether this node is out of service, or has reached no leader for some seconds.
     fn is_cut_off(&self) -> bool;
+
+    /// Returns the time since this node's last successful quorum round; `None` before the first.
+    fn quorum_age(&self) -> Option<Duration>;
 
     /// Yields whenever an entry has been applied on this node, and when it is cut off.
     fn applied(&self) -> BoxStream<'static, ()>;

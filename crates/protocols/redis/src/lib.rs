@@ -64,6 +64,7 @@ mod script;
 mod sentinel;
 mod server;
 mod session;
+mod stalled_clients;
 #[cfg(test)]
 mod testing;
 mod transaction;

@@ -177,6 +177,14 @@ pub const RATE_INTERVAL_MIN: Duration = Duration::from_secs(1);
 /// Interval between two quorum probes of a Sentinel's node: a third of the time for which one counts.
 pub const PROOF_INTERVAL: Duration = Duration::from_secs(1);
 
+/// Age of a node's last quorum round from which `PING` waits for another. A load balancer's checks then fail
+/// from the moment of a cut, seconds before the node itself is sure.
+pub const PING_PROOF_AGE_MAX: Duration = Duration::from_millis(250);
+
+/// Time for which a node must have been cut off to close, on its return, the connections that were silent
+/// meanwhile. After a shorter cut TCP soon repeats their requests.
+pub const LONG_CUT: Duration = Duration::from_secs(8);
+
 /// Scripts that a node caches by SHA-1, besides the loaded ones. A client whose script was dropped sends it
 /// again.
 pub const SCRIPTS_MAX: usize = 1000;

@@ -7,6 +7,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
 
 use domain::Serial;
 use parking_lot::{Mutex, MutexGuard};
@@ -15,6 +16,7 @@ use crate::clients::Clients;
 use crate::command::{self, Table};
 use crate::conflict_locks::ConflictLocks;
 use crate::group::GroupStatus;
+use crate::limits::PING_PROOF_AGE_MAX;
 use crate::metrics::Metrics;
 use crate::options::{Options, Purpose};
 use crate::pubsub::hub::{Hub, Listen};
@@ -56,6 +58,7 @@ pub(crate) struct Node {
     pub(crate) redlock: Redlock,
     group_status: Box<dyn Fn() -> GroupStatus + Send + Sync>,
     is_cut_off: Box<dyn Fn() -> bool + Send + Sync>,
+    quorum_age: Box<dyn Fn() -> Option<Duration> + Send + Sync>,
     scripts_flushed: Box<dyn Fn() -> Serial + Send + Sync>,
 }
 
@@ -63,13 +66,14 @@ pub(crate) struct Node {
 pub(crate) struct GroupQueries {
     pub(crate) group_status: Box<dyn Fn() -> GroupStatus + Send + Sync>,
     pub(crate) is_cut_off: Box<dyn Fn() -> bool + Send + Sync>,
+    pub(crate) quorum_age: Box<dyn Fn() -> Option<Duration> + Send + Sync>,
     pub(crate) listen: Listen,
     pub(crate) scripts_flushed: Box<dyn Fn() -> Serial + Send + Sync>,
 }
 
 impl Node {
     pub(crate) fn new(options: Options, environment: &Environment, queries: GroupQueries) -> Self {
-        let GroupQueries { group_status, is_cut_off, listen, scripts_flushed } = queries;
+        let GroupQueries { group_status, is_cut_off, quorum_age, listen, scripts_flushed } = queries;
         let commands = match options.purpose {
             Purpose::Keys => command::COMMANDS,
             Purpose::Sentinel { .. } => sentinel::COMMANDS,
@@ -100,6 +104,7 @@ impl Node {
             redlock: Redlock::default(),
             group_status,
             is_cut_off,
+            quorum_age,
             scripts_flushed,
         }
     }
@@ -112,6 +117,12 @@ impl Node {
     /// Whether this is the listener for keys, and its node is cut off. A Sentinel still answers then.
     pub(crate) fn refuses_keys(&self) -> bool {
         self.options.purpose == Purpose::Keys && (self.is_cut_off)()
+    }
+
+    /// Whether this is the listener for keys, and its node may have lost its quorum without knowing it yet.
+    pub(crate) fn needs_proof(&self) -> bool {
+        self.options.purpose == Purpose::Keys
+            && (self.quorum_age)().is_none_or(|age| age > PING_PROOF_AGE_MAX)
     }
 
     /// Counts a reply to a client. `place` is the index of the command in the table; `None` if it is unknown

@@ -64,7 +64,7 @@ impl Passwords {
 pub(crate) struct Mark(TokenHash);
 
 impl Mark {
-    fn of(password: &str) -> Self {
+    pub(crate) fn of(password: &str) -> Self {
         Self(access::token::hash_of(password))
     }
 }

@@ -3,6 +3,8 @@
 //! Every write and every linearizable read of a Redis client goes through here. Nothing is retried here:
 //! retries are the work of `consensus`. A [`Failure`] becomes the error reply.
 
+use std::time::Duration;
+
 use consensus::{EventBatch, Member, ProposeError, ReadError, Reading, Replica, SubscriberCounter};
 use domain::{Action, Answer, Interest, Serial};
 use futures_util::stream::{self, BoxStream, StreamExt};
@@ -64,6 +66,10 @@ impl Group for Replica {
 
     fn is_cut_off(&self) -> bool {
         Self::is_cut_off(self)
+    }
+
+    fn quorum_age(&self) -> Option<Duration> {
+        Self::quorum_age(self)
     }
 
     fn applied(&self) -> BoxStream<'static, ()> {

@@ -16,6 +16,7 @@ use crate::Error;
 use crate::clients::Client;
 use crate::command::{Kind, Spec};
 use crate::node::Node;
+use crate::passwords::{Mark, Standing};
 use crate::plan::VIRTUAL_PREFIX;
 use crate::session::Session;
 
@@ -124,6 +125,20 @@ impl Session {
         self.client.login.lock().clone_from(&login);
         *self.client.password.lock() = None;
         self.login = login;
+        self.announced_password = None;
+    }
+
+    pub(crate) fn log_in_by_node_password(&mut self, mark: Mark) {
+        self.log_in(DEFAULT_USER.parse().ok().map(|user| Login { user, proof: Proof::NodePassword }));
+        *self.client.password.lock() = Some(mark);
+    }
+
+    /// Keeps a client logged in whose password has moved from the cluster into this node's file.
+    pub(crate) fn follow_announced_password(&mut self, node: &Node) {
+        let is_in_file = |mark: &Mark| node.options.passwords.standing_of(*mark) != Standing::Withdrawn;
+        if let Some(mark) = self.announced_password.filter(is_in_file) {
+            self.log_in_by_node_password(mark);
+        }
     }
 
     pub(crate) fn log_in_by_certificate(&mut self, login: Login) {

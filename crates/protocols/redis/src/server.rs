@@ -33,6 +33,7 @@ use crate::pubsub::counting::counts;
 use crate::pubsub::hub::Listen;
 use crate::pubsub::source::Source;
 use crate::sentinel::quorum_probe;
+use crate::stalled_clients;
 use crate::worker_pool::BlockingSpawner;
 
 /// Clocks, tasks and threads, which the caller hands in.
@@ -101,9 +102,11 @@ impl<G: Group> Server<G> {
         };
         let scripts_group = group.clone();
         let cut_off_group = group.clone();
+        let proving_group = group.clone();
         let queries = GroupQueries {
             group_status: Box::new(move || status_group.group_status()),
             is_cut_off: Box::new(move || cut_off_group.is_cut_off()),
+            quorum_age: Box::new(move || proving_group.quorum_age()),
             listen,
             scripts_flushed: Box::new(move || scripts_group.scripts_flushed()),
         };
@@ -164,11 +167,11 @@ impl<G: Group> Server<G> {
     {
         let mut draining = self.draining.subscribe();
         let mut source = Source::new(&self.group, &self.node.options.purpose);
-        let mut quorum_probes = pin!(self.probe_quorum());
+        let mut following = pin!(self.follow_quorum());
         loop {
             let accepted = tokio::select! {
                 _ = draining.wait_for(|draining| *draining) => return,
-                () = &mut quorum_probes => unreachable!("the loop never ends"),
+                () = &mut following => unreachable!("the loop never ends"),
                 events = source.next(&self.group) => {
                     self.node.hub.hand_out(events);
                     continue;
@@ -183,10 +186,10 @@ impl<G: Group> Server<G> {
         }
     }
 
-    /// Runs the quorum probes of a Sentinel, and does nothing for the listener for keys. Never returns.
-    async fn probe_quorum(&self) {
+    /// Follows whether this node has a quorum. Never returns.
+    async fn follow_quorum(&self) {
         match self.node.options.purpose {
-            Purpose::Keys => std::future::pending().await,
+            Purpose::Keys => stalled_clients::close_after_cuts(&self.node).await,
             Purpose::Sentinel { .. } => quorum_probe::keep(&self.group, &self.node).await,
         }
     }

@@ -17,6 +17,7 @@ use crate::command::{Call, Spec};
 use crate::error::echo;
 use crate::metrics::Count;
 use crate::node::Node;
+use crate::passwords::Mark;
 use crate::plan::Plan;
 use crate::pubsub::subscriptions::Subscriptions;
 use crate::refused_writes::{self, RefusedWrite};
@@ -32,6 +33,9 @@ pub(crate) struct Session {
     pub(crate) authenticated: bool,
     /// `None` for the default user.
     pub(crate) login: Option<Login>,
+    /// The stored password of the default user, if the client has logged in with that. A rotation announces
+    /// its new password so.
+    pub(crate) announced_password: Option<Mark>,
     /// Login by the certificate of the connection. `RESET` returns to it.
     pub(crate) certificate: Option<Login>,
     /// Result of verifying the password in the request that is planned next.
@@ -104,6 +108,7 @@ impl Session {
             database: 0,
             authenticated: !node.options.passwords.are_required(),
             login: None,
+            announced_password: None,
             certificate: None,
             verdict: None,
             unverified: None,
@@ -223,6 +228,7 @@ impl Session {
         if !self.authenticated && !spec.open_to_strangers {
             return Err(Error::AuthenticationRequired);
         }
+        self.follow_announced_password(node);
         if let Err(refused) = self.permit(node, spec, arguments.as_slice()) {
             self.break_queue();
             return Err(refused);

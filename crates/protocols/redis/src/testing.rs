@@ -68,6 +68,7 @@ struct Inner {
     index: u64,
     now_ms: u64,
     failure: Option<Failure>,
+    is_unproven: bool,
     unfounded: bool,
     without_sentinels: bool,
     /// An action of another client before each of the next proposals, and how many times.
@@ -85,6 +86,11 @@ impl Model {
     /// in it.
     pub(crate) fn fail(&self, failure: Option<Failure>) {
         self.0.lock().failure = failure;
+    }
+
+    /// Makes the last quorum round of this node an old one.
+    pub(crate) fn forget_proof(&self) {
+        self.0.lock().is_unproven = true;
     }
 
     /// Makes this node belong to no group.
@@ -250,6 +256,10 @@ impl Group for Model {
         self.0.lock().failure == Some(Failure::OutOfService)
     }
 
+    fn quorum_age(&self) -> Option<Duration> {
+        (!self.0.lock().is_unproven).then_some(Duration::ZERO)
+    }
+
     fn applied(&self) -> BoxStream<'static, ()> {
         let applied = stream::unfold(self.0.lock().applied.subscribe(), |mut applied| async {
             applied.changed().await.ok()?;
@@ -334,9 +344,11 @@ impl Bench {
         let listening = model.clone();
         let flushing = model.clone();
         let cut_off = model.clone();
+        let proving = model.clone();
         let queries = GroupQueries {
             group_status: Box::new(move || group_status.group_status()),
             is_cut_off: Box::new(move || cut_off.is_cut_off()),
+            quorum_age: Box::new(move || proving.quorum_age()),
             listen: Box::new(move |interest| listening.listen(interest)),
             scripts_flushed: Box::new(move || flushing.scripts_flushed()),
         };

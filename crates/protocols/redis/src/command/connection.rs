@@ -3,7 +3,7 @@
 //! The Sentinel has `HELLO`, `AUTH` and `PING` too. After a wrong password the client gets `WRONGPASS` and
 //! stays connected, and the node logs a warning.
 
-use access::{Login, PasswordCheck, Proof, Verdict, Verification};
+use access::{PasswordCheck, Verdict, Verification};
 use domain::access::DEFAULT_USER;
 use domain::limits::DATABASES;
 
@@ -11,6 +11,7 @@ use super::{Call, client};
 use crate::codec::{Protocol, decode};
 use crate::metrics::Count;
 use crate::options::Purpose;
+use crate::passwords::Mark;
 use crate::plan::Plan;
 use crate::{Error, Reply};
 
@@ -109,9 +110,7 @@ fn authenticate(
     let unmarked = text::file::without_mark(password);
     // The password in the config file comes first, so that a node can always be reached with it.
     if is_default && let Some(mark) = of_node.accept(unmarked) {
-        let login = DEFAULT_USER.parse().map(|user| Login { user, proof: Proof::NodePassword });
-        call.session.log_in(login.ok());
-        *call.session.client.password.lock() = Some(mark);
+        call.session.log_in_by_node_password(mark);
         return Ok(None);
     }
 
@@ -149,6 +148,8 @@ fn authenticate(
     match verdict {
         Verdict::Right => {
             call.session.log_in(Some(login));
+            call.session.announced_password =
+                str::from_utf8(unmarked).ok().filter(|_| is_default).map(Mark::of);
             Ok(None)
         }
         Verdict::Wrong => Err(wrong_password(call)),
@@ -184,11 +185,12 @@ pub(crate) fn ping(call: &mut Call<'_>) -> Result<Plan, Error> {
         return Err(Error::NoLeader);
     }
 
-    Ok(Plan::Local(match call.arguments.len() {
+    let reply = match call.arguments.len() {
         0 => Reply::Simple("PONG".into()),
         1 => Reply::bulk(&call.arguments.take()?),
         _ => return Err(Error::Arity(call.name.to_owned())),
-    }))
+    };
+    Ok(if call.node.needs_proof() { Plan::read(move |_| reply.clone()) } else { Plan::Local(reply) })
 }
 
 pub(super) fn echo(call: &mut Call<'_>) -> Result<Plan, Error> {

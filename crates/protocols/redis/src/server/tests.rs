@@ -4,6 +4,7 @@
 //! a limit or a disconnect does not work.
 
 mod blocking;
+mod cuts;
 mod memory;
 mod redlock;
 mod subscriptions;
@@ -45,10 +46,14 @@ struct Counted {
 
 impl Host {
     fn new(options: Options) -> Self {
+        Self::with_clock(options, Arc::new(|| WALL_MS))
+    }
+
+    fn with_clock(options: Options, wall_ms: WallClock) -> Self {
         let model = Model::default();
         let spawn = |task| drop(tokio::spawn(task));
         let environment = Environment {
-            wall_ms: Arc::new(|| WALL_MS),
+            wall_ms,
             spawn: Arc::new(spawn),
             spawn_blocking: Arc::new(|work| work()),
             clock: Arc::new(|| Duration::ZERO),

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 use tests::desk::TIMEOUT;
 use tests::resp::Connection;
@@ -74,6 +74,7 @@ fn set_up_password_elects_and_rotates() {
         // Both passwords work from the first step of a rotation to the second.
         let old = password(&folder)?;
         folder.setup("password HOME/desk").await?;
+        let mut early = log_in(&folder, &password(&folder)?).await?.context("a login before any install")?;
         install(&folder, &NODES[..1]).await?;
         has_problem(&folder, "passwords_differ", true).await?;
         install(&folder, &NODES[1..]).await?;
@@ -87,6 +88,9 @@ fn set_up_password_elects_and_rotates() {
             Ok(log_in(&folder, &old).await?.is_none().then_some(()))
         })
         .await?;
+        early.ask(&["ECHO", "still logged in"]).await?;
+        let users = folder.as_admin("user list").await?;
+        ensure!(users.as_array().into_iter().flatten().all(|user| user["has_password"] == false), "{users}");
 
         // An older cluster has no such user, and its refusal names the cure.
         let cure = "user add default --role client";

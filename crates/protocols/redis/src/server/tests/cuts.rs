@@ -1,0 +1,42 @@
+//! What clients see of a node that is cut off from the others.
+
+use tokio::time::{Instant, sleep};
+
+use super::*;
+
+async fn ping(client: &mut DuplexStream, expected: &str) {
+    client.write_all(b"PING\r\n").await.unwrap();
+    expect(client, expected).await;
+}
+
+#[tokio::test]
+async fn ping_fails_before_the_node_knows_of_its_cut() {
+    let host = Host::new(Options::default());
+    let mut client = host.connect();
+    host.model.forget_proof();
+    ping(&mut client, "+PONG\r\n").await;
+
+    host.model.fail(Some(Failure::NoQuorum));
+    ping(&mut client, "-LOADING").await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn long_cut_ends_only_silent_connections() {
+    let start = Instant::now();
+    let wall_ms = move || WALL_MS + i64::try_from(start.elapsed().as_millis()).unwrap();
+    let host = Host::with_clock(Options::default(), Arc::new(wall_ms));
+    let (mut silent, mut talking) = (host.connect(), host.connect());
+
+    for cut in [limits::LONG_CUT / 2, limits::LONG_CUT * 2] {
+        ping(&mut silent, "+PONG\r\n").await;
+        host.model.fail(Some(Failure::OutOfService));
+        sleep(cut).await;
+        talking.write_all(b"ECHO a\r\n").await.unwrap();
+        expect(&mut talking, "$1\r\na\r\n").await;
+
+        host.model.fail(None);
+        sleep(limits::PROOF_INTERVAL * 2).await;
+    }
+    expect_end(&mut silent).await;
+    ping(&mut talking, "+PONG\r\n").await;
+}
