@@ -3,6 +3,7 @@
 #     docker compose run --rm setup
 #     docker compose up --detach --wait
 #     docker compose exec node1 tenure init
+#     docker compose exec --env TENURE_TOKEN=TOKEN node1 tenure user add backup --role backup
 name: tenure
 
 x-container: &container
@@ -60,7 +61,26 @@ services:
       - secrets3:/etc/tenure/secrets:ro
       - data3:/var/lib/tenure
 
-  # Creates the CA and the Redis password once. Each run issues new certificates for the nodes.
+  # Makes a backup every hour. Copy its volume to another machine.
+  backup:
+    <<: *container
+    init: true
+    restart: unless-stopped
+    entrypoint: [sh, -c, "while :; do tenure backup run --if-older-than 1h; sleep 60; done"]
+    healthcheck:
+      disable: true
+    environment:
+      TENURE_ENDPOINTS: node1:7101,node2:7101,node3:7101
+      TENURE_TLS_AUTHORITY: /etc/tenure/secrets/authority.crt
+      TENURE_TLS_CERTIFICATE: /etc/tenure/secrets/backup.crt
+      TENURE_TLS_KEY: /etc/tenure/secrets/backup.key
+      TENURE_BACKUP_DIR: /var/lib/tenure/backups
+      TENURE_BACKUP_KEEP_DAYS: "35"
+    volumes:
+      - backup-secrets:/etc/tenure/secrets:ro
+      - backups:/var/lib/tenure
+
+  # Creates the CA and the Redis password once. Each run issues new certificates.
   setup:
     <<: *container
     profiles: [setup]
@@ -74,6 +94,7 @@ services:
       - secrets1:/secrets/node1
       - secrets2:/secrets/node2
       - secrets3:/secrets/node3
+      - backup-secrets:/secrets/backup
 
 volumes:
   authority:
@@ -83,3 +104,5 @@ volumes:
   data1:
   data2:
   data3:
+  backup-secrets:
+  backups:

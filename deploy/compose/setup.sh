@@ -12,3 +12,6 @@ for node in node1 node2 node3; do
 	tenure cert issue /authority --node "/setup/$node.toml"
 	install -m 640 "/authority/node$id"/* /authority/redis.password "/secrets/$node"
 done
+
+tenure cert issue /authority --user backup
+install -m 640 /authority/users/backup.* /authority/authority.crt /secrets/backup

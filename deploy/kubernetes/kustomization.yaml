@@ -10,6 +10,7 @@ resources:
   - services.yaml
   - disruption-budget.yaml
   - network-policy.yaml
+  - backup.yaml
 
 labels:
   - pairs:

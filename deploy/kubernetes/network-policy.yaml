@@ -14,6 +14,12 @@ spec:
         - podSelector:
             matchLabels:
               app.kubernetes.io/name: tenure
+    - from:
+        - podSelector:
+            matchLabels:
+              app.kubernetes.io/name: tenure-backup
+      ports:
+        - port: 7101
     # Bots and monitors in a namespace with this label reach every port but that of the peers.
     - from:
         - namespaceSelector:
