@@ -73,6 +73,21 @@ pub(crate) fn admit(folder: &Folder, user: &str, token: &str) -> Result<()> {
     Ok(())
 }
 
+/// Adds tokens to those that the nodes' config files keep out of a restore.
+pub(crate) fn retire(folder: &Folder, labels: &[String]) -> Result<()> {
+    for node in folder.node_names() {
+        let mut revoked = folder.node_config(&node)?.access.revoked_tokens;
+        let count = revoked.len();
+        revoked.extend(labels.iter().cloned());
+        if revoked.len() > count {
+            let mut document = folder.node_file(&node)?;
+            node_file::set(&mut document["access"], "revoked_tokens", toml_edit::Array::from_iter(revoked));
+            folder.write_node_file(&node, &document)?;
+        }
+    }
+    Ok(())
+}
+
 impl<'a> Running<'a> {
     /// Reads the users. `reason` is that of all changes, for the audit history.
     pub(crate) async fn connect(folder: &'a Folder, client: &'a Client, reason: String) -> Result<Self> {

@@ -7,7 +7,7 @@
 
 use std::sync::Arc;
 
-use domain::{Access, AccessToken, Digest, Role, Serial, State};
+use domain::{Access, AccessToken, Digest, Role, Serial, State, TokenHash};
 
 use crate::point::Point;
 use crate::repository::{Cluster, Repository};
@@ -25,8 +25,12 @@ pub struct KeptOut {
 
 impl Repository {
     /// Removes the users, passwords and access tokens that the last state of the same cluster, or of a later
-    /// one, no longer has.
-    pub fn keep_out_revoked(&self, restored: &mut Replayed) -> Result<KeptOut, Error> {
+    /// one, no longer has. `is_revoked` knows the tokens that were revoked after the last backup.
+    pub fn keep_out_revoked(
+        &self,
+        restored: &mut Replayed,
+        is_revoked: impl Fn(&AccessToken) -> bool,
+    ) -> Result<KeptOut, Error> {
         let origins = self.origins()?;
         let restored_serial = restored.state.serial();
         let mut access = Access::clone(restored.state.access());
@@ -52,6 +56,8 @@ impl Repository {
                 kept_out.changes.extend(revoke(&mut access, &later, inherited, has_forked));
             }
         }
+
+        kept_out.changes.extend(remove_tokens(&mut access, |_, token| is_revoked(token)));
 
         if !kept_out.changes.is_empty() {
             restored.state = with_access(&restored.state, access);
@@ -106,6 +112,19 @@ fn with_access(state: &State, access: Access) -> State {
     State::from_image(image, digest).expect("the digest was just computed")
 }
 
+/// Removes the revoked tokens, and those whose user is gone. Returns the changes.
+fn remove_tokens(access: &mut Access, is_revoked: impl Fn(&TokenHash, &AccessToken) -> bool) -> Vec<String> {
+    let mut changes = Vec::new();
+    access.tokens.retain(|hash, token| {
+        if is_revoked(hash, token) || !access.users.contains_key(&token.user) {
+            changes.push(format!("token {} of {} stays revoked", token.id, token.user));
+            return false;
+        }
+        true
+    });
+    changes
+}
+
 /// Applies the revocations of `later` to the logins up to the serial `inherited`. Returns the changes. With
 /// `has_forked`, `later` descends from an earlier state, so its password of a user can be the older one.
 fn revoke(access: &mut Access, later: &Access, inherited: Serial, has_forked: bool) -> Vec<String> {
@@ -135,14 +154,9 @@ fn revoke(access: &mut Access, later: &Access, inherited: Serial, has_forked: bo
 
     // After the users, so that the tokens of a removed user go too. The id of a token is the serial at which
     // it was issued.
-    access.tokens.retain(|hash, token| {
-        let is_revoked = token.id <= inherited && !later.tokens.contains_key(hash);
-        if is_revoked || !access.users.contains_key(&token.user) {
-            changes.push(format!("token {} of {} stays revoked", token.id, token.user));
-            return false;
-        }
-        true
-    });
+    changes.extend(remove_tokens(access, |hash, token| {
+        token.id <= inherited && !later.tokens.contains_key(hash)
+    }));
 
     // A cluster that had an admin must keep one, so it gets the admins of `later` with their tokens.
     if had_admin && !has_admin(access) {

@@ -16,6 +16,12 @@ pub fn hash_of(token: &str) -> TokenHash {
     TokenHash(Sha256::digest(token.as_bytes()).into())
 }
 
+/// Returns the name of a token in `access.revoked_tokens`. Another cluster can use its id again, but not at
+/// the same time.
+pub fn label(id: u64, issued_ms: i64) -> String {
+    format!("{id}@{issued_ms}")
+}
+
 /// Returns the hash of a token as the config file of a node has it, and as `sha256sum` prints it.
 pub fn hex_hash_of(token: &str) -> String {
     hex::encode(hash_of(token).0)

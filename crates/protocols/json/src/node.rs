@@ -171,6 +171,7 @@ impl From<v1::StatusResponse> for NodeView {
             stream_drops: _,
             safeguards: _,
             passwords: _,
+            revoked_tokens: _,
         } = status;
         Self {
             node: node.unwrap_or_default().into(),

@@ -148,6 +148,7 @@ impl Servers {
             passwords: passwords.clone(),
             is_set_up: config.access.is_from_set_up(),
             exposure: config.exposure(),
+            revoked_tokens: config.access.revoked_tokens.iter().cloned().collect(),
         });
         notifications.start(api::cluster::Cluster::new(replica.clone(), wall_ms.clone(), local.clone()));
 

@@ -42,6 +42,7 @@ pub(crate) struct ThisNode {
     /// Whether `tenure setup` has written the config file.
     pub is_set_up: bool,
     pub exposure: Exposure,
+    pub revoked_tokens: Vec<String>,
 }
 
 /// The node's observations of itself and its peers.
@@ -84,6 +85,7 @@ impl LocalNode for ThisNode {
             set_up_name: self.is_set_up.then(|| self.cluster_name().unwrap_or_default()),
             token_uses: self.gate.token_uses(),
             passwords: Some(self.passwords.checksums()),
+            revoked_tokens: self.revoked_tokens.clone(),
         }
     }
 

@@ -473,6 +473,7 @@ class StatusResponse(google.protobuf.message.Message):
     STREAM_DROPS_FIELD_NUMBER: builtins.int
     SAFEGUARDS_FIELD_NUMBER: builtins.int
     PASSWORDS_FIELD_NUMBER: builtins.int
+    REVOKED_TOKENS_FIELD_NUMBER: builtins.int
     proven_leader: builtins.int
     """The leader that the quorum round has confirmed. This and the next two are unset if the round failed or was not requested."""
     proven_active: builtins.int
@@ -575,6 +576,10 @@ class StatusResponse(google.protobuf.message.Message):
     def passwords(self) -> global___PasswordChecksums:
         """Since 0.6.0."""
 
+    @property
+    def revoked_tokens(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
+        """The access tokens that a restore to this node leaves out, each as ID@ISSUED_MS."""
+
     def __init__(
         self,
         *,
@@ -607,9 +612,10 @@ class StatusResponse(google.protobuf.message.Message):
         stream_drops: collections.abc.Iterable[global___ExchangeFailures] | None = ...,
         safeguards: tenure.v1.reliability_pb2.SafeguardRecords | None = ...,
         passwords: global___PasswordChecksums | None = ...,
+        revoked_tokens: collections.abc.Iterable[builtins.str] | None = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_proven_active", b"_proven_active", "_proven_leader", b"_proven_leader", "_proven_term", b"_proven_term", "header", b"header", "node", b"node", "passwords", b"passwords", "proven_active", b"proven_active", "proven_leader", b"proven_leader", "proven_term", b"proven_term", "safeguards", b"safeguards"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_proven_active", b"_proven_active", "_proven_leader", b"_proven_leader", "_proven_term", b"_proven_term", "accounts", b"accounts", "breakers", b"breakers", "certificates", b"certificates", "clocks", b"clocks", "exchange_clocks", b"exchange_clocks", "findings", b"findings", "header", b"header", "key_faults", b"key_faults", "kill_switches", b"kill_switches", "latent_faults", b"latent_faults", "members", b"members", "modes", b"modes", "node", b"node", "node_notes", b"node_notes", "notes", b"notes", "optional_tls", b"optional_tls", "passwords", b"passwords", "peer_reports", b"peer_reports", "proven_active", b"proven_active", "proven_leader", b"proven_leader", "proven_term", b"proven_term", "risk_notes", b"risk_notes", "safeguards", b"safeguards", "short_outages", b"short_outages", "stream_drops", b"stream_drops", "up", b"up", "upgrade_effects", b"upgrade_effects", "verdicts", b"verdicts", "ways", b"ways"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_proven_active", b"_proven_active", "_proven_leader", b"_proven_leader", "_proven_term", b"_proven_term", "accounts", b"accounts", "breakers", b"breakers", "certificates", b"certificates", "clocks", b"clocks", "exchange_clocks", b"exchange_clocks", "findings", b"findings", "header", b"header", "key_faults", b"key_faults", "kill_switches", b"kill_switches", "latent_faults", b"latent_faults", "members", b"members", "modes", b"modes", "node", b"node", "node_notes", b"node_notes", "notes", b"notes", "optional_tls", b"optional_tls", "passwords", b"passwords", "peer_reports", b"peer_reports", "proven_active", b"proven_active", "proven_leader", b"proven_leader", "proven_term", b"proven_term", "revoked_tokens", b"revoked_tokens", "risk_notes", b"risk_notes", "safeguards", b"safeguards", "short_outages", b"short_outages", "stream_drops", b"stream_drops", "up", b"up", "upgrade_effects", b"upgrade_effects", "verdicts", b"verdicts", "ways", b"ways"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_proven_active", b"_proven_active"]) -> typing.Literal["proven_active"] | None: ...
     @typing.overload

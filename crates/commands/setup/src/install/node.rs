@@ -381,7 +381,7 @@ fn settings_needing_restart(mut settings: Table, has_data: bool) -> Table {
         }
     }
     if has_data && let Some(Value::Table(access)) = settings.get_mut("access") {
-        access.retain(|key, _| !matches!(key, "first_admins" | "first_users"));
+        access.retain(|key, _| !matches!(key, "first_admins" | "first_users" | "revoked_tokens"));
     }
     settings
 }

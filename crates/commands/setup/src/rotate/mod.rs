@@ -162,6 +162,10 @@ impl Rotate {
             confirmation::ask(&folder.description()?, question)?;
         }
 
+        state.replaced.extend(due.iter().map(Replaced::of));
+        state.write(folder)?;
+        tokens::retire(folder, &Vec::from_iter(state.replaced.iter().map(Replaced::label)))?;
+
         let mut notes = Vec::new();
         for v1::AccessToken { id, user, .. } in &due {
             cluster.revoke(*id).await?;

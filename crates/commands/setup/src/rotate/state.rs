@@ -20,7 +20,7 @@ pub(crate) struct State {
     pub has_new_authority: bool,
     /// The new token of each user. It is empty between rotations.
     pub new: BTreeMap<String, String>,
-    /// It is never emptied: the restore of an older backup makes these tokens valid again.
+    /// It is never emptied: an older backup still has these tokens.
     pub replaced: BTreeSet<Replaced>,
 }
 
@@ -49,5 +49,9 @@ impl State {
 impl Replaced {
     pub(super) fn of(token: &v1::AccessToken) -> Self {
         Self { id: token.id, issued_ms: token.issued_ms }
+    }
+
+    pub(super) fn label(&self) -> String {
+        access::token::label(self.id, self.issued_ms)
     }
 }

@@ -48,7 +48,7 @@ fn later_revocations_survive_the_restore() {
     let restore = || {
         let repository = node.repository(&disk);
         let mut restored = repository.replay(Target::Serial(earlier.serial)).unwrap();
-        (repository.keep_out_revoked(&mut restored).unwrap(), restored.state.access().clone())
+        (repository.keep_out_revoked(&mut restored, |_| false).unwrap(), restored.state.access().clone())
     };
     let (kept_out, access) = restore();
     assert_eq!(Vec::from_iter(access.tokens.values().map(|token| token.id)), [kept, successor]);

@@ -75,6 +75,7 @@ pub struct LocalFacts {
     /// The uses of access tokens at this node, by their ids.
     pub token_uses: BTreeMap<Serial, TokenUse>,
     pub passwords: Option<v1::PasswordChecksums>,
+    pub revoked_tokens: Vec<String>,
 }
 
 /// Facts and operations of a node that do not involve the log.

@@ -88,6 +88,7 @@ impl Cluster {
             set_up_name,
             token_uses,
             passwords,
+            revoked_tokens,
         } = self.local.facts();
         let exposure = self.local.exposure();
         let safeguards =
@@ -126,6 +127,7 @@ impl Cluster {
             stream_drops,
             safeguards: Some(safeguards),
             passwords,
+            revoked_tokens,
             optional_tls: optional_tls.into_iter().map(str::to_owned).collect(),
             clocks: status
                 .clocks

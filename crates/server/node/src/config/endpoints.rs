@@ -27,6 +27,9 @@ pub struct Access {
     /// Further users of a new cluster, each with its role. The same on every node. An existing cluster
     /// ignores them.
     pub first_users: BTreeMap<String, FirstUser>,
+    /// Access tokens that stay revoked if an older backup is restored. `tenure setup rotate --finish` adds
+    /// them.
+    pub revoked_tokens: BTreeSet<String>,
     /// Endpoints that need no login while permissions are enforced. `[]` closes all; `status` opens the
     /// status page. Default: `livez`, `readyz`, `leader`, `active`, `metrics`, `grpc-health`.
     #[serde(deserialize_with = "endpoints")]
@@ -124,6 +127,7 @@ impl Default for Access {
         Self {
             first_admins: BTreeMap::new(),
             first_users: BTreeMap::new(),
+            revoked_tokens: BTreeSet::new(),
             without_login: Endpoint::open_by_default(),
             browser_hosts: Vec::new(),
         }

@@ -15,7 +15,7 @@ use cli_common::failure::{Exit, Failure};
 use cli_common::hint::for_target;
 use cli_common::output::{Format, Table, warn};
 use diagnosis::decisions::silence_scope;
-use domain::{Access, Serial, State, Token, User, UserName};
+use domain::{Access, AccessToken, Serial, State, Token, User, UserName};
 use node::host;
 use serde::Serialize;
 use tenure_client::Client;
@@ -126,10 +126,13 @@ pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()
 
     // Compute the state. Logins that were revoked after the target must not work again.
     let source = repository.clone();
+    let revoked = founders.revoked_tokens.clone();
+    let is_revoked =
+        move |token: &AccessToken| revoked.contains(&access::token::label(token.id.0, token.issued_ms));
     let replay = move || {
         let mut replayed = source.replay(target)?;
         let digest = replayed.state.digest().to_string();
-        source.keep_out_revoked(&mut replayed).map(|kept_out| (replayed, digest, kept_out))
+        source.keep_out_revoked(&mut replayed, is_revoked).map(|kept_out| (replayed, digest, kept_out))
     };
     let (replayed, digest, kept_out) = tokio::task::spawn_blocking(replay).await?.map_err(failure)?;
     refuse_if_alive(client, &repository, &replayed).await?;
@@ -307,18 +310,20 @@ fn next_steps(restored: &Restored) -> Vec<String> {
 }
 
 /// Nodes without data, in the order of their ids.
+#[derive(Default)]
 struct Founders {
     members: Vec<v1::Member>,
     /// The cluster that an interrupted restore has given them.
     cluster_id: Option<ClusterId>,
+    revoked_tokens: BTreeSet<String>,
 }
 
 /// Returns the nodes at the endpoints. Every one must answer and have no data.
 async fn empty_nodes(client: &Client) -> Result<Founders, Failure> {
-    let mut founders = Founders { members: Vec::new(), cluster_id: None };
+    let mut founders = Founders::default();
     let next = "start all new nodes, then run the command again";
     for (address, status) in founder_statuses(client, next).await? {
-        let StatusResponse { header, node, members, .. } = status;
+        let StatusResponse { header, node, members, revoked_tokens, .. } = status;
         let node = node.unwrap_or_default();
         let member = node.member.unwrap_or_default();
         if !members.is_empty() || node.last_log > 0 {
@@ -342,6 +347,7 @@ async fn empty_nodes(client: &Client) -> Result<Founders, Failure> {
             ));
         }
 
+        founders.revoked_tokens.extend(revoked_tokens);
         founders.cluster_id = founders.cluster_id.or(known);
         founders.members.push(v1::Member { voter: true, ..member });
     }

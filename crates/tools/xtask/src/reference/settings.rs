@@ -250,7 +250,11 @@ fn shown_value(source: &Source, value: &Expr) -> Result<String> {
         (Expr::Lit(syn::ExprLit { lit: syn::Lit::Bool(flag), .. }), _) => flag.value.to_string(),
         // `Mode::Off`
         (_, [owner, variant]) if source.enumeration(owner).is_some() => spelled(variant),
-        (Expr::Call(call), _) if path(&call.func) == ["Vec", "new"] => return Ok(NONE.into()),
+        (Expr::Call(call), _)
+            if matches!(path(&call.func).join("::").as_str(), "Vec::new" | "BTreeSet::new") =>
+        {
+            return Ok(NONE.into());
+        }
         (Expr::Call(call), _) if path(&call.func) == ["Size"] && call.args.len() == 1 => {
             let (number, unit) = size(evaluate(source, &call.args[0])?);
             format!("{number}{unit}")

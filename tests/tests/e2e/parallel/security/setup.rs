@@ -100,6 +100,32 @@ fn created_cluster_is_closed_and_repairable() {
     });
 }
 
+#[test]
+fn restore_leaves_out_tokens_revoked_after_the_backup() {
+    suite::parallel(async {
+        let mut folder = SetupFolder::new(&suite::binary())?;
+        folder.create().await?;
+        let old =
+            ["operator/admin.token", "backup/backup.token", "bots/grid/token"].map(|it| folder.login(it));
+        folder.setup("rotate HOME/desk").await?;
+        folder.as_admin("backup run HOME/backups").await?;
+        folder.setup("rotate HOME/desk --finish --idle 0s --yes").await?;
+
+        for name in NODES {
+            folder.kill_node(name).await?;
+            fs::remove_dir_all(folder.home.join(format!("data-{name}")))?;
+        }
+        folder.start_nodes()?;
+        folder.as_admin("backup restore HOME/backups --reason test --yes").await?;
+
+        succeeds(&folder.login("bots/grid/token")?, &["lease", "list"]).await?;
+        for revoked in old {
+            refuses(&revoked?, &["status"], 4, "LOGIN_REQUIRED").await?;
+        }
+        Ok(())
+    });
+}
+
 /// Follows docs/security.md, with nodes that are installed below other root directories.
 #[test]
 fn lost_folder_is_rebuilt() {
