@@ -13,6 +13,7 @@ use domain::desk::kill_switch;
 use domain::orders::command::{OrderAction, StopStep};
 use domain::orders::id::OrderId;
 use domain::orders::order::Order;
+use domain::orders::{OrderType, TermAndTime};
 use domain::trading::flatten::LiftedStop;
 use domain::{Action, Serial, State};
 use tokio::time::Instant;
@@ -66,7 +67,7 @@ impl Controller {
         let mut ready = Vec::new();
         for (stop, lifted) in &state.trading().switches.lifted_stops {
             if lifted.position.account == handle.account
-                && let Some(delay) = delay(&state, *stop, lifted)
+                && let Some(delay) = delay(&state, *stop, lifted, present)
                 && kill_switch::reasons_against_reinstating(state.desk(), &lifted.position, present)
                     .is_empty()
             {
@@ -99,17 +100,18 @@ impl Controller {
 
 /// Returns the time after which a lifted stop is placed again, or left in place; `None` for a reinstated stop
 /// that is open.
-fn delay(state: &State, stop: OrderId, lifted: &LiftedStop) -> Option<Duration> {
+fn delay(state: &State, stop: OrderId, lifted: &LiftedStop, present: TermAndTime) -> Option<Duration> {
     // A stop that is still open has a cancel that may yet arrive. After `LIFT_DOUBT` that cancel counts as
     // failed.
     if state.orders().get(stop).is_some_and(|stop| stop.end_at_venue().is_none()) {
         return lifted.cancel.map(|_| LIFT_DOUBT);
     }
 
-    // The first attempt leaves a running flatten time for its sale, unless the breaker holds that back for
-    // longer. Later ones back off.
-    let pause_ms = state.trading().breaker_pause_ms(&lifted.position.account, state.now());
-    let may_sell = pause_ms.is_none_or(|pause_ms| Duration::from_millis(pause_ms) < LIFTED_TIME_MAX);
+    // The first attempt leaves a running flatten time for its sale, unless that could not be sent, as under
+    // an open breaker. Later ones back off.
+    let may_sell =
+        kill_switch::obstacles_to_closing(state.desk(), &lifted.position, OrderType::Market, present)
+            .is_empty();
     Some(match lifted.attempts {
         0 if may_sell && kill_switch::flattens_of(state.desk(), &lifted.position).next().is_some() => {
             LIFTED_TIME_MAX

@@ -260,21 +260,23 @@ async fn position_outlasts_the_desk_file() {
     assert_eq!(harness.spot_balance(SYMBOL, "0").await, parse("0"));
 }
 
-/// Failures open the breaker for five minutes between the cancel of the stop and the sale. The stop must be
-/// placed again without waiting for that.
+/// Failures open the breaker between the cancel of the stop and the sale. The stop must be placed again without
+/// waiting for the end of the pause, however short that is.
 #[tokio::test(start_paused = true)]
 async fn stop_returns_past_failed_breaker() {
-    let harness = protected(&[HELD]).await;
-    harness.flatten(Subject::All).await;
-    within(10, "the cancel", async || stops(&harness).await.is_empty()).await;
+    for pause_ms in [12_000, 300_000] {
+        let harness = protected(&[HELD]).await;
+        harness.flatten(Subject::All).await;
+        within(10, "the cancel", async || stops(&harness).await.is_empty()).await;
 
-    let turn = BreakerTransition { phase: Phase::Open, pause_ms: 300_000, openings: 5 };
-    let open = TradingAction::TurnBreaker {
-        venue: parse("sim"),
-        expected: Serial(0),
-        turn,
-        audit: Box::new(audit()),
-    };
-    harness.propose(Action::Trading(Box::new(open))).await;
-    until_stop(&harness, "1.998 at 90").await;
+        let turn = BreakerTransition { phase: Phase::Open, pause_ms, openings: 5 };
+        let open = TradingAction::TurnBreaker {
+            venue: parse("sim"),
+            expected: Serial(0),
+            turn,
+            audit: Box::new(audit()),
+        };
+        harness.propose(Action::Trading(Box::new(open))).await;
+        within(3, "the stop", async || stops(&harness).await == ["1.998 at 90"]).await;
+    }
 }
