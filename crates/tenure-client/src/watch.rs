@@ -122,8 +122,8 @@ impl OrderWatch {
     }
 }
 
-/// The present state of a lease, then its latest state whenever holder or token have changed. It can skip a
-/// short grant; [`HolderWatch`] does not.
+/// The present state of a lease, then each change of holder or token. After the failure of a node it goes on
+/// with the present state; [`HolderWatch`] misses nothing even then.
 pub struct LeaseWatch {
     stream: Resuming<v1::WatchRequest>,
     /// Holder and token that were returned last. A reopened watch begins with the present state again.

@@ -1,4 +1,4 @@
-//! `tenure.v1.LeaseService`: acquires, renews, releases, reads, lists and watches leases. Their state,
+//! `tenure.v1.LeaseService`: acquires, renews, releases, reads and lists leases. Their state, watches,
 //! hand-overs and elections have modules of their own.
 //!
 //! It serves gRPC, and the HTTP API in the same process. `Acquire` of a lease that is held is no error:
@@ -7,12 +7,9 @@
 
 use std::sync::Arc;
 
-use client_memory::Priority;
-use consensus::{Reading, Replica, Watch};
+use consensus::{Reading, Replica};
 use domain::limits::TEXT_BYTES_MAX;
 use domain::{Action, Answer, Audit, Key, LeaseName, State, Token};
-use tokio::sync::mpsc;
-use tokio::time::sleep;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 use wire::Method;
@@ -20,12 +17,10 @@ use wire::v1::{self, lease_service_server::LeaseService};
 
 use crate::call::{header, propose, read_state, reused_request_id};
 use crate::cluster::WallClock;
-use crate::limits::{WATCH_BUFFER, WATCH_SILENCE_MAX};
 use crate::page::page;
-use crate::progress::Progress;
 use crate::refusal::{Reason, from_read, from_refusal, status_of_repeated};
 use crate::write_id::WriteId;
-use crate::{election, hand_over, holder_watch, lease_state, standby};
+use crate::{election, hand_over, holder_watch, lease_state, lease_watch, standby};
 
 /// Leases are the keys of database 0.
 pub(crate) const DATABASE: u8 = 0;
@@ -52,11 +47,6 @@ impl LeaseOutcome {
         if is_own { Ok(()) } else { Err(reused_request_id()) }
     }
 }
-
-type WatchSender = mpsc::Sender<Result<v1::WatchResponse, Status>>;
-
-/// Holder and token of a lease; `None` while it is free. A renewal changes neither.
-type Grant = Option<(Arc<[u8]>, Token)>;
 
 impl Leases {
     /// Creates the service. `wall_ms` is the clock for the audit history.
@@ -87,102 +77,14 @@ impl Leases {
     }
 
     /// Returns a lease with the age of its state, and without its standbys.
-    fn read_lease(
-        &self,
-        reading: &Reading,
-        name: &str,
-    ) -> Result<(v1::ReplyHeader, v1::Lease, Grant), Status> {
+    fn read_lease(&self, reading: &Reading, name: &str) -> Result<(v1::ReplyHeader, v1::Lease), Status> {
         let key = Key::new(DATABASE, name.as_bytes());
         let (header, (lease, state_age_ms)) = read_state(&self.replica, reading, |state, now| {
             let lease = state.get(&key).map(|entry| entry.shown_lease(now)).transpose();
             (lease, lease_state::age_ms(state, now, name))
         });
         let lease = lease.map_err(from_refusal)?;
-        let grant = grant_of(lease.as_ref());
-        Ok((header, v1::Lease { state_age_ms, ..to_wire(name, lease) }, grant))
-    }
-
-    /// Sends a lease to a watcher: at once, after each change of its holder or token, and when progress is
-    /// due. Returns when the stream has ended.
-    async fn send_changes(&self, name: &str, wants_progress: bool, first: Reading, tx: &WatchSender) {
-        let mut watch = self.replica.watch();
-        let mut progress = Progress::new(wants_progress);
-        let mut last_sent = None;
-        let mut reading = first;
-        loop {
-            let (header, lease, current) = match self.read_lease(&reading, name) {
-                Ok(found) => found,
-                Err(refused) => {
-                    let _ = tx.send(Err(refused)).await;
-                    return;
-                }
-            };
-
-            if last_sent.as_ref() != Some(&current) || progress.is_due() {
-                let message =
-                    v1::WatchResponse { header: Some(header), lease: Some(lease), changes: Vec::new() };
-                if tx.send(Ok(message)).await.is_err() {
-                    return;
-                }
-                progress.restart();
-            }
-            let sent = last_sent.insert(current);
-
-            let is_open = self.wait_for_next_read(name, sent, &mut watch, &progress, tx).await;
-            if !is_open {
-                return;
-            }
-
-            reading = match self.replica.read().await {
-                Ok(reading) => reading,
-                Err(error) => {
-                    // Report the error: otherwise the watcher would believe that nothing has changed.
-                    let _ = tx.send(Err(from_read(error))).await;
-                    return;
-                }
-            };
-        }
-    }
-
-    /// Waits until a watch must make its next quorum round. Returns false if its stream has ended instead.
-    async fn wait_for_next_read(
-        &self,
-        name: &str,
-        sent: &Grant,
-        watch: &mut Watch,
-        progress: &Progress,
-        tx: &WatchSender,
-    ) -> bool {
-        loop {
-            tokio::select! {
-                () = tx.closed() => return false,
-                () = watch.changed() => {}
-                // A node that is cut off learns of no change. Only a quorum round can show that.
-                () = sleep(WATCH_SILENCE_MAX) => return true,
-                () = progress.until_due() => return true,
-            }
-
-            if self.replica.is_draining() {
-                let draining = Reason::Draining.status("this node is draining; watch at another node");
-                let _ = tx.send(Err(draining)).await;
-                return false;
-            }
-
-            // Every applied entry wakes the watch. A quorum round is made only if this lease has changed.
-            if !self.is_unchanged(name, sent) {
-                return true;
-            }
-        }
-    }
-
-    /// Whether the lease on this node still has the holder and token that the watcher received last.
-    fn is_unchanged(&self, name: &str, sent: &Grant) -> bool {
-        let key = Key::new(DATABASE, name.as_bytes());
-        let state = self.replica.local();
-
-        // A key that has got another type is an error, which the next read reports to the watcher.
-        let lease = state.get(&key).map(|entry| entry.shown_lease(state.now())).transpose();
-        lease.is_ok_and(|lease| grant_of(lease.as_ref()) == *sent)
+        Ok((header, v1::Lease { state_age_ms, ..to_wire(name, lease) }))
     }
 }
 
@@ -191,10 +93,6 @@ fn database_instead_of(state: &State, key: &Key) -> Option<u32> {
     let has_key = |database: &u8| state.get(&Key { database: *database, ..key.clone() }).is_some();
     let first = state.keys().counts().keys().copied().find(has_key)?;
     (first != DATABASE).then_some(first.into())
-}
-
-fn grant_of(lease: Option<&domain::Lease>) -> Grant {
-    lease.map(|lease| (lease.holder.clone(), lease.token))
 }
 
 pub(crate) fn to_wire(name: &str, lease: Option<domain::Lease>) -> v1::Lease {
@@ -215,7 +113,7 @@ pub(crate) fn to_wire(name: &str, lease: Option<domain::Lease>) -> v1::Lease {
 }
 
 /// Returns the key of a lease. Refuses an empty or reserved name.
-fn key(name: &str) -> Result<Key, Status> {
+pub(crate) fn key(name: &str) -> Result<Key, Status> {
     if name.is_empty() {
         return Err(Reason::Invalid.status("name: missing"));
     }
@@ -334,7 +232,7 @@ impl LeaseService for Leases {
         let key = key(&name)?;
         let reading = self.replica.read().await.map_err(from_read)?;
         let other_database = database_instead_of(&reading.state(), &key);
-        let (header, mut lease, _) = self.read_lease(&reading, &name)?;
+        let (header, mut lease) = self.read_lease(&reading, &name)?;
         standby::add_to(&mut lease, self.replica.standbys());
         Ok(Response::new(v1::GetResponse { header: Some(header), lease: Some(lease), other_database }))
     }
@@ -427,15 +325,6 @@ impl LeaseService for Leases {
         if request.prefix.is_some() || request.after_serial.is_some() {
             return holder_watch::open(&self.replica, request).await.map(Response::new);
         }
-
-        let v1::WatchRequest { name, progress, .. } = request;
-        key(&name)?;
-        let first = self.replica.read().await.map_err(from_read)?;
-
-        let (tx, rx) = mpsc::channel(WATCH_BUFFER);
-        let leases = self.clone();
-        let changes = async move { leases.send_changes(&name, progress, first, &tx).await };
-        tokio::spawn(Priority::Ordinary.schedule(changes));
-        Ok(Response::new(ReceiverStream::new(rx)))
+        lease_watch::open(&self.replica, request).await.map(Response::new)
     }
 }

@@ -23,6 +23,7 @@ mod holder_watch;
 mod keys;
 pub mod lease;
 mod lease_state;
+mod lease_watch;
 pub mod limits;
 mod memory;
 mod observed;

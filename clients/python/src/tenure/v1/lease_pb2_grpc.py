@@ -135,9 +135,9 @@ class LeaseServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def Watch(self, request, context):
-        """Streams a lease: its present state, then its latest state whenever holder or token have changed, which can skip a short grant.
-        With `prefix` it streams every change instead. Ends with DRAINING when the node stops, and with NO_QUORUM when it cannot confirm
-        the state: then watch at another node.
+        """Streams a lease: its present state, then each change of holder or token. A grant that has ended already has no times.
+        Only a watch with `prefix` can resume, and fails if it would miss a change. Ends with DRAINING when the node stops, and with
+        NO_QUORUM when it cannot confirm the state: then watch at another node.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

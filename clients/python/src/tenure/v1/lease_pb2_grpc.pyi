@@ -67,9 +67,9 @@ class LeaseServiceStub:
         tenure.v1.lease_pb2.WatchRequest,
         tenure.v1.lease_pb2.WatchResponse,
     ]
-    """Streams a lease: its present state, then its latest state whenever holder or token have changed, which can skip a short grant.
-    With `prefix` it streams every change instead. Ends with DRAINING when the node stops, and with NO_QUORUM when it cannot confirm
-    the state: then watch at another node.
+    """Streams a lease: its present state, then each change of holder or token. A grant that has ended already has no times.
+    Only a watch with `prefix` can resume, and fails if it would miss a change. Ends with DRAINING when the node stops, and with
+    NO_QUORUM when it cannot confirm the state: then watch at another node.
     """
 
     ReadState: grpc.UnaryUnaryMultiCallable[
@@ -173,9 +173,9 @@ class LeaseServiceAsyncStub:
         tenure.v1.lease_pb2.WatchRequest,
         tenure.v1.lease_pb2.WatchResponse,
     ]
-    """Streams a lease: its present state, then its latest state whenever holder or token have changed, which can skip a short grant.
-    With `prefix` it streams every change instead. Ends with DRAINING when the node stops, and with NO_QUORUM when it cannot confirm
-    the state: then watch at another node.
+    """Streams a lease: its present state, then each change of holder or token. A grant that has ended already has no times.
+    Only a watch with `prefix` can resume, and fails if it would miss a change. Ends with DRAINING when the node stops, and with
+    NO_QUORUM when it cannot confirm the state: then watch at another node.
     """
 
     ReadState: grpc.aio.UnaryUnaryMultiCallable[
@@ -293,9 +293,9 @@ class LeaseServiceServicer(metaclass=abc.ABCMeta):
         request: tenure.v1.lease_pb2.WatchRequest,
         context: _ServicerContext,
     ) -> typing.Union[collections.abc.Iterator[tenure.v1.lease_pb2.WatchResponse], collections.abc.AsyncIterator[tenure.v1.lease_pb2.WatchResponse]]:
-        """Streams a lease: its present state, then its latest state whenever holder or token have changed, which can skip a short grant.
-        With `prefix` it streams every change instead. Ends with DRAINING when the node stops, and with NO_QUORUM when it cannot confirm
-        the state: then watch at another node.
+        """Streams a lease: its present state, then each change of holder or token. A grant that has ended already has no times.
+        Only a watch with `prefix` can resume, and fails if it would miss a change. Ends with DRAINING when the node stops, and with
+        NO_QUORUM when it cannot confirm the state: then watch at another node.
         """
 
     @abc.abstractmethod

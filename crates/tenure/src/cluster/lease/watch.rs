@@ -12,7 +12,7 @@ use super::{report_outage, view};
 
 #[derive(clap::Args, Debug)]
 pub struct Watch {
-    /// Name of the lease. Its watch can skip a short grant.
+    /// Name of the lease. After the failure of a node, its watch goes on with the present holder.
     #[arg(required_unless_present = "prefix", conflicts_with = "prefix")]
     name: Option<String>,
     /// Show every change of holder of the leases whose names begin with this. Fails if it would miss one.

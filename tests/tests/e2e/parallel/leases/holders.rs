@@ -24,11 +24,13 @@ async fn next_changes(watch: &mut HolderWatch, count: usize) -> Result<Vec<(u64,
 }
 
 #[test]
-fn watch_of_prefix_misses_no_holder_and_resumes() {
+fn watches_miss_no_holder_and_that_of_prefix_resumes() {
     suite::parallel(async {
         let cluster = Cluster::start().await?;
         let at = |node| Client::new([format!("127.0.0.1:{}", cluster.api(node))], ConnectOptions::default());
         let mut watch = at(2)?.watch_holders("jobs/", None).await?;
+        let mut by_name = at(2)?.watch_lease("jobs/a").await?;
+        ensure!(by_name.message().await?.holder.is_none());
 
         // The commands are sent at once, so one log entry has many holders.
         let mut redis = Connection::open(cluster.redis(1)).await?;
@@ -44,6 +46,9 @@ fn watch_of_prefix_misses_no_holder_and_resumes() {
 
         let changes = next_changes(&mut watch, expected.len()).await?;
         ensure!(changes.iter().map(|(_, holder)| holder).eq(&expected), "{changes:?}");
+        for holder in &expected {
+            ensure!(timeout(SOON, by_name.message()).await??.holder == *holder);
+        }
 
         let mut resumed = at(3)?.watch_holders("jobs/", Some(changes[4].0)).await?;
         ensure!(next_changes(&mut resumed, changes.len() - 5).await? == changes[5..]);
