@@ -63,6 +63,7 @@ use crate::keyspace::value::Kind;
 use crate::limits::VALUE_BYTES_MAX;
 use crate::{
     Answer, Epoch, ExpireCondition, Expiry, FeatureLevel, LogTime, Refusal, Serial, Token, Traces, Value,
+    level,
 };
 
 /// Value of a key, with its token and expiry.
@@ -287,6 +288,11 @@ impl Keyspace {
             assert!(was_due, "{key:?} ends at {end} but is not due");
         }
         Some(entry)
+    }
+
+    /// Returns whether a key is the counter of an election, and so must never fall.
+    fn only_rises(&self, change: Change, key: &Key) -> bool {
+        change.level >= level::COUNTERS_ONLY_RISE && self.reserved.is_counter(key)
     }
 
     /// Removes all keys of a database, or of all databases, and returns their number. Blocked keys go too,

@@ -63,7 +63,7 @@ pub(super) const RUNBOOKS: &[Runbook] = &[
                   listener beyond loopback or a live venue. Every client that reaches a node can trade, and \
                   make itself an admin.",
         steps: &[
-            "Read in `tenure audit list` whether somebody has switched them off, and which users were added.",
+            "Read in `tenure audit list` whether an admin has switched them off, and which users were added.",
             "Run `tenure user enforce --dry-run`, give a login to each client that it lists, and run \
              `tenure user enforce on --reason WHY`.",
         ],
@@ -95,7 +95,7 @@ pub(super) const RUNBOOKS: &[Runbook] = &[
     Runbook {
         code: "key_withdraws",
         severity: "warning",
-        meaning: "The API key of a Spot account can withdraw funds, so whoever reads it on a node can take them. \
+        meaning: "The API key of a Spot account can withdraw funds, so a thief who reads it on a node can take them. \
                   Tenure never needs that permission. Each node checks it once a minute.",
         steps: &["Switch withdrawals off for the key at the exchange."],
         manual: "security.md#keep-the-secrets-private",

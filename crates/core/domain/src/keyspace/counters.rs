@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::strings::sum;
 use super::{Change, Keyspace};
-use crate::{Action, Expiry, Key, Refusal, level};
+use crate::{Action, Expiry, Key, Refusal};
 
 impl Keyspace {
     /// Refuses an action that would lower or remove a counter, let it expire, or make it another value than a
@@ -38,10 +38,6 @@ impl Keyspace {
             _ => true,
         };
         if is_harmful { Err(Refusal::CounterMustRise) } else { Ok(()) }
-    }
-
-    pub(super) fn only_rises(&self, change: Change, key: &Key) -> bool {
-        change.level >= level::COUNTERS_ONLY_RISE && self.reserved.is_counter(key)
     }
 
     /// Whether a value is no number, or less than the counter. One that holds no number can take any.

@@ -15,7 +15,7 @@ use crate::refusal::{Reason, from_admin};
 /// Name of the admin that `Init` creates.
 const ADMIN: &str = "admin";
 
-/// What a stranger could reach through a node, and whether anybody would hear of it.
+/// The facts that decide whether a node needs logins, backups and alerts.
 #[derive(Clone, Debug, Default)]
 pub struct Exposure {
     /// Whether the node has TLS, a listener beyond loopback or a live venue.

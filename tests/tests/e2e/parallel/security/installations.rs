@@ -1,4 +1,4 @@
-//! What a client without a login can do in a cluster, for each way to install one. The config files that
+//! The requests that a cluster answers without a login, for each way to install one. The config files that
 //! Tenure ships keep every setting but their addresses and paths.
 
 use std::os::unix::fs::MetadataExt;

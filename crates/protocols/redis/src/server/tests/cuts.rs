@@ -1,4 +1,4 @@
-//! What clients see of a node that is cut off from the others.
+//! Tests of the clients of a node that is cut off from the others.
 
 use tokio::time::{Instant, sleep};
 
