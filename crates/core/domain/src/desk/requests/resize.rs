@@ -95,7 +95,7 @@ fn smaller_intent(desk: DeskView<'_>, key: &PositionKey, stop: &Order, wall_ms: 
     let fitting = Total::from(stop.open_quantity()?).minus(excess(desk, key)).max(Total::ZERO);
     let quantity = fitting.decimal().rounded_down_to(instrument.step).shortest();
 
-    let original = desk.intent_of(stop)?.into_owned();
+    let original = desk.intent_to_copy(stop)?.into_owned();
     let own = desk.closing_intent(key, Side::Sell, quantity, wall_ms)?;
 
     // A stand-in has no id that its bot knows. A list ends with its stop, and its bot must see that.

@@ -155,13 +155,18 @@ impl DeskView<'_> {
     /// Returns the intent by which the requests of a bot about an order are checked: the order's own, or for
     /// an adopted order one with its terms at the venue. `None` if no strategy of the desk has adopted it.
     pub(crate) fn intent_of<'order>(self, order: &'order Order) -> Option<Cow<'order, Intent>> {
+        let is_of_desk = order.intent().is_some() || self.strategy_of(&order.position_key()).is_some();
+        self.intent_to_copy(order).filter(|_| is_of_desk)
+    }
+
+    /// Does the same as [`Self::intent_of`], also if the strategy has left the desk.
+    pub(crate) fn intent_to_copy<'order>(self, order: &'order Order) -> Option<Cow<'order, Intent>> {
         if let Some(intent) = order.intent() {
             return Some(Cow::Borrowed(intent));
         }
 
         let position = order.position_key();
-        let is_of_strategy = order.is_adopted() && self.strategy_of(&position).is_some();
-        let (_, terms) = order.venue.terms.as_ref().filter(|_| is_of_strategy)?;
+        let (_, terms) = order.venue.terms.as_ref().filter(|_| order.is_adopted())?;
 
         // The names are those of the cluster's own orders: nobody knows the trader or the algorithm.
         let wall_ms = self.clock.wall_ms().unwrap_or_default();

@@ -101,7 +101,7 @@ pub(super) fn surplus_stand_in(record: &Record, finding: &Finding<'_>) -> Option
 }
 
 /// Returns whether a Spot stop-limit that the market had passed gave its coins to another stop or to an exit,
-/// after its bot was kept from moving it.
+/// after its bot was kept from moving it. A sale by hand at that moment may have closed the position.
 fn has_made_room(record: &Record, stop: &Order) -> bool {
     let before = record.flat_ms(&stop.strategy, stop.closed_ms)..stop.closed_ms;
     let has_cause = was_refused(record, &stop.strategy, &before) || was_obstructed(record, stop, &before);
@@ -110,7 +110,9 @@ fn has_made_room(record: &Record, stop: &Order) -> bool {
     let has_successor = record.orders.iter().any(|next| {
         next.strategy == stop.strategy && next.quantity < Decimal::ZERO && after.contains(&next.placed_ms)
     });
-    !record.is_futures && stop.triggered_ms < stop.closed_ms && has_cause && has_successor
+    let sale = record.sale_by_hand_of(&stop.strategy);
+    let is_overtaken = sale.is_some_and(|sale| sale.sold_ms.abs_diff(stop.closed_ms) <= IN_FLIGHT_MS);
+    !record.is_futures && stop.triggered_ms < stop.closed_ms && has_cause && (has_successor || is_overtaken)
 }
 
 /// Excuses a control that returned if its release followed a command that no node had confirmed. That command
