@@ -5,6 +5,7 @@
 //! reply. A client is disconnected if it breaks a limit of the protocol, or leaves too many replies or
 //! messages unread. Limits on batches and on steps of a listing only divide the work.
 
+use std::ops::Range;
 use std::time::Duration;
 
 /// Arguments of one request. `MSET` with [`domain::limits::KEYS_PER_COMMAND_MAX`] pairs needs 2,049; the rest
@@ -180,6 +181,10 @@ pub const PROOF_INTERVAL: Duration = Duration::from_secs(1);
 /// Age of a node's last quorum round from which `PING` waits for another. A load balancer's checks then fail
 /// from the moment of a cut, seconds before the node itself is sure.
 pub const PING_PROOF_AGE_MAX: Duration = Duration::from_millis(250);
+
+/// Wait of a `PING` during which further ones fail at once. It begins after the time of an election, and ends
+/// when the node knows whether it is cut off.
+pub const PING_PROOF_OVERDUE: Range<Duration> = Duration::from_millis(1500)..Duration::from_secs(4);
 
 /// Time for which a node must have been cut off to close, on its return, the connections that were silent
 /// meanwhile. After a shorter cut TCP soon repeats their requests.

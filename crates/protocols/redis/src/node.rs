@@ -6,7 +6,7 @@
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use domain::Serial;
@@ -16,7 +16,7 @@ use crate::clients::Clients;
 use crate::command::{self, Table};
 use crate::conflict_locks::ConflictLocks;
 use crate::group::GroupStatus;
-use crate::limits::PING_PROOF_AGE_MAX;
+use crate::limits::{PING_PROOF_AGE_MAX, PING_PROOF_OVERDUE};
 use crate::metrics::Metrics;
 use crate::options::{Options, Purpose};
 use crate::pubsub::hub::{Hub, Listen};
@@ -51,6 +51,10 @@ pub(crate) struct Node {
     pub(crate) hub: Arc<Hub>,
     /// Time of the last successful quorum probe; used only by a Sentinel.
     pub(crate) vigil: QuorumProbe,
+    /// Monotonic time from which a `PING` has waited for a quorum round.
+    proof_awaited_since: Mutex<Option<Duration>>,
+    /// The first quorum round after the start has not ended, so the state can be old.
+    pub(crate) is_catching_up: AtomicBool,
     pub(crate) monotonic: lua::Clock,
     pub(crate) sleep: Sleep,
     pub(crate) spawn: Spawn,
@@ -97,6 +101,8 @@ impl Node {
             started_ms: wall_ms(),
             wall_ms: wall_ms.clone(),
             vigil: QuorumProbe::new(monotonic()),
+            proof_awaited_since: Mutex::default(),
+            is_catching_up: AtomicBool::new(false),
             monotonic: monotonic.clone(),
             sleep: sleep.clone(),
             spawn: spawn.clone(),
@@ -123,6 +129,19 @@ impl Node {
     pub(crate) fn needs_proof(&self) -> bool {
         self.options.purpose == Purpose::Keys
             && (self.quorum_age)().is_none_or(|age| age > PING_PROOF_AGE_MAX)
+    }
+
+    /// Notes a `PING`, and returns whether an earlier one has waited so long that this one need not.
+    pub(crate) fn is_proof_overdue(&self) -> bool {
+        let now = (self.monotonic)();
+        let mut since = self.proof_awaited_since.lock();
+        let waited = since.map(|since| now.saturating_sub(since)).filter(|waited| {
+            *waited < PING_PROOF_OVERDUE.end && (self.quorum_age)().is_none_or(|age| age > *waited)
+        });
+        if waited.is_none() {
+            *since = self.needs_proof().then_some(now);
+        }
+        waited.is_some_and(|waited| PING_PROOF_OVERDUE.contains(&waited))
     }
 
     /// Counts a reply to a client. `place` is the index of the command in the table; `None` if it is unknown

@@ -12,6 +12,7 @@ use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use consensus::environment::{Identity, Requested};
@@ -111,6 +112,7 @@ impl<G: Group> Server<G> {
             scripts_flushed: Box::new(move || scripts_group.scripts_flushed()),
         };
         let node = Arc::new(Node::new(options, &environment, queries));
+        node.is_catching_up.store(node.needs_proof() && !node.refuses_keys(), Ordering::Relaxed);
 
         // Other nodes ask this one for its subscribers when a client sends them `PUBSUB NUMSUB`.
         if node.options.purpose == Purpose::Keys {
@@ -189,7 +191,13 @@ impl<G: Group> Server<G> {
     /// Follows whether this node has a quorum. Never returns.
     async fn follow_quorum(&self) {
         match self.node.options.purpose {
-            Purpose::Keys => stalled_clients::close_after_cuts(&self.node).await,
+            Purpose::Keys => {
+                if self.node.is_catching_up.load(Ordering::Relaxed) {
+                    let _ = self.group.read().await;
+                    self.node.is_catching_up.store(false, Ordering::Relaxed);
+                }
+                stalled_clients::close_after_cuts(&self.node).await;
+            }
             Purpose::Sentinel { .. } => quorum_probe::keep(&self.group, &self.node).await,
         }
     }

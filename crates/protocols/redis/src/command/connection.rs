@@ -3,6 +3,8 @@
 //! The Sentinel has `HELLO`, `AUTH` and `PING` too. After a wrong password the client gets `WRONGPASS` and
 //! stays connected, and the node logs a warning.
 
+use std::sync::atomic::Ordering;
+
 use access::{PasswordCheck, Verdict, Verification};
 use domain::access::DEFAULT_USER;
 use domain::limits::DATABASES;
@@ -157,6 +159,11 @@ fn authenticate(
 }
 
 fn wrong_password(call: &Call<'_>) -> Error {
+    // The password may have changed while this node was down.
+    if call.node.is_catching_up.load(Ordering::Relaxed) {
+        return Error::NoLeader;
+    }
+
     call.node.metrics.authentication_failures.add(1);
     tracing::warn!(client = %call.session.client.address, "authentication failed: wrong user or password");
     Error::WrongPassword
@@ -181,7 +188,9 @@ pub(crate) fn ping(call: &mut Call<'_>) -> Result<Plan, Error> {
     }
 
     // Load balancers probe with it. Redis answers it with `LOADING` too, while it serves no key.
-    if call.node.refuses_keys() {
+    if call.node.refuses_keys() || call.node.is_proof_overdue() {
+        // HAProxy counts a check as failed only at its timeout, or when the connection ends.
+        call.session.closing = true;
         return Err(Error::NoLeader);
     }
 

@@ -20,6 +20,25 @@ async fn ping_fails_before_the_node_knows_of_its_cut() {
     ping(&mut client, "-LOADING").await;
 }
 
+#[test]
+fn ping_fails_at_once_while_an_earlier_one_is_overdue() {
+    let bench = crate::testing::Bench::new(Options::default());
+    bench.model.forget_proof();
+    for (pause_ms, is_overdue) in [(0, false), (1000, false), (1000, true), (1900, true), (200, false)] {
+        bench.model.advance(pause_ms);
+        assert_eq!(bench.node.is_proof_overdue(), is_overdue);
+    }
+}
+
+#[tokio::test]
+async fn refused_ping_ends_its_connection() {
+    let host = Host::new(Options::default());
+    let mut client = host.connect();
+    host.model.fail(Some(Failure::OutOfService));
+    ping(&mut client, "-LOADING No Raft leader; command not executed\r\n").await;
+    expect_end(&mut client).await;
+}
+
 #[tokio::test(start_paused = true)]
 async fn long_cut_ends_only_silent_connections() {
     let start = Instant::now();
