@@ -131,6 +131,10 @@ impl Node {
             && (self.quorum_age)().is_none_or(|age| age > PING_PROOF_AGE_MAX)
     }
 
+    pub(crate) fn has_had_quorum(&self) -> bool {
+        (self.quorum_age)().is_some()
+    }
+
     /// Notes a `PING`, and returns whether an earlier one has waited so long that this one need not.
     pub(crate) fn is_proof_overdue(&self) -> bool {
         let now = (self.monotonic)();

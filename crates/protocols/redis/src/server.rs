@@ -304,6 +304,6 @@ impl OpenGuard {
 
 impl Drop for OpenGuard {
     fn drop(&mut self) {
-        self.0.connections_open.fetch_sub(1, std::sync::atomic::Ordering::Relaxed);
+        self.0.connections_open.fetch_sub(1, Ordering::Relaxed);
     }
 }
