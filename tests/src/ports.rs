@@ -11,6 +11,9 @@ const FIRST: u16 = 10_000;
 const STEP: u16 = 1000;
 const COUNT: u16 = 22;
 
+/// The range of the members in `fixtures/desks`. Their restore is refused while any node listens there.
+const FIXTURE_BASE: u16 = 29_000;
+
 /// Thousand ports from `base` on that no other test uses until this is dropped.
 pub struct Ports {
     pub base: u16,
@@ -28,7 +31,8 @@ impl Ports {
         for _ in 0..COUNT {
             let slot = (NEXT.fetch_add(1, Ordering::Relaxed) + offset) % COUNT;
             let base = FIRST + slot * STEP;
-            if let Ok(claim) = TcpListener::bind(("127.0.0.1", base + STEP - 1))
+            if base != FIXTURE_BASE
+                && let Ok(claim) = TcpListener::bind(("127.0.0.1", base + STEP - 1))
                 && are_free(base)
             {
                 return Ok(Self { base, _claim: claim });
