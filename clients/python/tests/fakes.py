@@ -29,12 +29,12 @@ def denied(reason):
     return Refused(reason.lower(), reason, [Denial(reason, reason.lower())])
 
 
-def healthy(answer, level=6):
+def healthy(answer, newest_level=9):
     """Returns a node that passes the probes. It answers other requests with `answer`, or with the items of a list in turn."""
 
     def node(name, request):
         if name == "ClusterService.Status":
-            return cluster_pb2.StatusResponse(proven_term=1, node=cluster_pb2.NodeStatus(level=level))
+            return cluster_pb2.StatusResponse(proven_term=1, node=cluster_pb2.NodeStatus(newest_level=newest_level))
         if name == "AccessService.WhoAmI":
             return access_pb2.WhoAmIResponse()
         if isinstance(answer, list):

@@ -6,7 +6,7 @@ import pytest
 from fakes import frozen, healthy
 
 from tenure import Order, OutcomeUnknown, Refused, Strategy, _methods
-from tenure._client import _newer_parts
+from tenure._client import _could_lose_field
 from tenure.v1 import account_pb2, common_pb2, config_pb2, order_pb2
 
 LONG, SHORT = common_pb2.POSITION_SIDE_LONG, common_pb2.POSITION_SIDE_SHORT
@@ -77,7 +77,7 @@ def test_sides_are_never_netted(cluster):
         cluster.run(grid(cluster)._position("BTCUSDT"))
 
 
-def test_flatten_needs_level_and_one_node():
-    for flatten, route, parts in [(False, _methods.Route.ANY_NODE, []), (True, _methods.Route.ONE_NODE, ["flatten"])]:
+def test_flatten_needs_new_version_and_one_node():
+    for flatten, route in [(False, _methods.Route.ANY_NODE), (True, _methods.Route.ONE_NODE)]:
         request = config_pb2.SetKillSwitchRequest(engaged=True, flatten=flatten)
-        assert (_methods.route("ConfigService.SetKillSwitch", request), _newer_parts(request)) == (route, parts)
+        assert (_methods.route("ConfigService.SetKillSwitch", request), _could_lose_field(request)) == (route, flatten)

@@ -88,12 +88,12 @@ def test_grant_to_stopped_process_is_dropped(cluster):
     assert not lease.is_valid
 
 
-def held_until(cluster, free_at, stand_by):
+def held_until(cluster, free_at):
     def answer(name, request):
         lease = HELD if cluster.now < free_at else lease_pb2.Lease()
         return {
             "LeaseService.Acquire": GRANT if cluster.now >= free_at else lease_pb2.AcquireResponse(lease=HELD),
-            "LeaseService.StandBy": stand_by or lease_pb2.StandByResponse(lease=lease),
+            "LeaseService.StandBy": lease_pb2.StandByResponse(lease=lease),
             "LeaseService.Get": lease_pb2.GetResponse(lease=lease),
             "LeaseService.Watch": lease_pb2.WatchResponse(lease=lease),
         }[name]
@@ -101,23 +101,22 @@ def held_until(cluster, free_at, stand_by):
     cluster.nodes = [healthy(answer)] * 3
 
 
-@pytest.mark.parametrize("stand_by", [None, NotExecuted("node of 0.3.0", "UNIMPLEMENTED")])
-def test_standby_waits_without_writes(cluster, stand_by):
-    held_until(cluster, 30, stand_by)
+def test_standby_waits_without_writes(cluster):
+    held_until(cluster, 30)
     assert 30 <= cluster.run(new_lease(cluster)._obtain_grant()) < 32.5
     assert len(cluster.copies("LeaseService.Acquire")) == 2
     assert all(watch.is_canceled for watch in cluster.copies("LeaseService.Watch"))
 
 
 def test_standby_follows_release_at_once(cluster):
-    held_until(cluster, 1, None)
+    held_until(cluster, 1)
     cluster.at(1, lambda: cluster.copies("LeaseService.Watch")[0].deliver(lease_pb2.WatchResponse()))
     assert cluster.run(new_lease(cluster)._obtain_grant()) == 1
 
 
 @pytest.mark.parametrize("wait", [0, 3])
 def test_wait_ends_with_holder(cluster, wait):
-    held_until(cluster, 30, None)
+    held_until(cluster, 30)
     with pytest.raises(LeaseHeld) as held:
         cluster.run(new_lease(cluster, wait=wait)._obtain_grant())
     assert held.value.holder == "other" and wait <= cluster.now < wait + 0.1

@@ -68,10 +68,10 @@ def test_type_follows_from_prices(cluster, terms, name):
     assert order_pb2.OrderType.Name(cluster.copies()[0].request.order.type) == f"ORDER_TYPE_{name}"
 
 
-@pytest.mark.parametrize("terms", [{"quote_quantity": 10}, {"venue_strategy_id": 0}, {"self_trade_prevention": "NONE"}])
-def test_new_field_waits_for_level(cluster, terms):
-    cluster.nodes = [healthy(AUTHORIZED, level=5)] * 3
-    with pytest.raises(Refused, match="needs feature level 6"):
+@pytest.mark.parametrize("terms", [{"quote_quantity": 10}, {"venue_strategy_id": 0}, {"price_protect": True}])
+def test_old_node_gets_no_option(cluster, terms):
+    cluster.nodes = [healthy(AUTHORIZED, newest_level=1)] * 3
+    with pytest.raises(Refused, match="upgrade them first"):
         buy(cluster, **terms)
     assert not cluster.copies()
 
@@ -82,13 +82,8 @@ def test_new_field_waits_for_level(cluster, terms):
 
 
 @pytest.mark.parametrize(("name", "value"), [("price_protect", True), ("expires_with_position", True), ("expires_at_ms", 1_800_000_000_000)])
-def test_futures_field_waits_for_level_7(cluster, name, value):
-    cluster.nodes = [healthy(AUTHORIZED, level=6)] * 3
-    with pytest.raises(Refused, match=f"{name}: needs feature level 7"):
-        buy(cluster, **{name: value})
-    assert not cluster.copies()
-
-    cluster.nodes = [healthy(AUTHORIZED, level=7)] * 3
+def test_futures_field_is_sent(cluster, name, value):
+    cluster.nodes = [healthy(AUTHORIZED)] * 3
     buy(cluster, **{name: value})
     assert getattr(cluster.copies()[0].request.order, name) == value
 

@@ -4,7 +4,7 @@
 //! The methods for requests, leases and watches choose the right one themselves.
 
 use std::sync::Arc;
-use std::sync::atomic::AtomicU32;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -31,8 +31,8 @@ pub struct Client {
     pub(crate) nodes: Arc<Nodes>,
     /// Connections for leases alone, so that other calls cannot delay a renewal.
     pub(crate) lease_nodes: Arc<Nodes>,
-    /// Highest feature level that a node has shown.
-    pub(crate) seen_level: Arc<AtomicU32>,
+    /// Whether a node has shown a version that this client can use.
+    pub(crate) knows_nodes: Arc<AtomicBool>,
     options: ConnectOptions,
 }
 
@@ -79,7 +79,7 @@ impl Client {
     fn open(endpoints: &[String], options: ConnectOptions, keepalive: bool) -> Result<Self, Error> {
         let nodes = Arc::new(Nodes::open(endpoints, &options, keepalive)?);
         let lease_nodes = Arc::new(Nodes::open(endpoints, &options, true)?);
-        Ok(Self { nodes, lease_nodes, seen_level: Arc::default(), options })
+        Ok(Self { nodes, lease_nodes, knows_nodes: Arc::default(), options })
     }
 
     /// Sends a call to one node, which has just answered a probe, a request without any effect. A frozen node

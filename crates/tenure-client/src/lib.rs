@@ -29,9 +29,9 @@ mod connection;
 mod error;
 mod failover;
 mod lease;
-mod level;
 mod limits;
 mod requests;
+mod version;
 mod watch;
 
 pub use boot_time::BootTime;
@@ -41,7 +41,6 @@ pub use error::{Error, is_unreachable};
 pub use lease::{Acquisition, LeaseGuard, LeaseLost, LeaseOptions};
 pub use limits::{CALL_TIMEOUT, TTL_MIN, WATCHDOG_MIN};
 pub use requests::order_key;
-pub use tenure_proto::level::{FUTURES_ORDERS_LEVEL, ORDER_OPTIONS_LEVEL, PROTECTION_LEVEL, STATE_LEVEL};
 pub use tenure_proto::{Cause, Reason, v1};
 pub use tonic;
 pub use watch::{HolderWatch, LeaseWatch, OrderWatch};

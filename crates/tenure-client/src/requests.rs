@@ -4,7 +4,6 @@
 //! authorises them, and the bot sends them. *Flatten* closes positions.
 
 use bytes::Bytes;
-use tenure_proto::level::{AMENDMENT, FUTURES_LEVEL, OCO_LIST, flatten_level_too_low};
 
 use crate::failover::Hedge;
 use crate::{Client, Error, request_id, v1};
@@ -26,7 +25,7 @@ impl Client {
     ///
     /// After [`Error::Unknown`], submit the same order again: under the same key it is placed at most once.
     pub async fn submit(&self, order: v1::NewOrder) -> Result<v1::SubmitResponse, Error> {
-        self.check_support(&order).await?;
+        self.check_version_for(&order).await?;
         let request = &v1::SubmitRequest { order: Some(order), request_id: request_id() };
         let call = |node| async move { Self::orders(node).submit(request.clone()).await };
         self.call_hedged(Hedge::Order, call).await
@@ -35,7 +34,7 @@ impl Client {
     /// Authorises an order of a direct account. The bot then sends it to the exchange, and
     /// [reports](Self::report) the answer.
     pub async fn authorize(&self, order: v1::NewOrder) -> Result<v1::AuthorizeResponse, Error> {
-        self.check_support(&order).await?;
+        self.check_version_for(&order).await?;
         let request = &v1::AuthorizeRequest { order: Some(order), request_id: request_id() };
         let call = |node| async move { Self::orders(node).authorize(request.clone()).await };
         self.call_hedged(Hedge::Order, call).await
@@ -43,7 +42,7 @@ impl Client {
 
     /// Submits an OCO list of a gateway account, as [`Self::submit`] does an order.
     pub async fn submit_oco(&self, request: v1::OcoRequest) -> Result<v1::OcoResponse, Error> {
-        self.check_list_support(&request).await?;
+        self.check_version().await?;
         let request = &v1::OcoRequest { request_id: or_new(request.request_id), ..request };
         let call = |node| async move { Self::orders(node).submit_oco(request.clone()).await };
         self.call_hedged(Hedge::Order, call).await
@@ -52,27 +51,15 @@ impl Client {
     /// Authorises an OCO list of a direct account. The bot then sends it to the exchange, and reports each
     /// leg.
     pub async fn authorize_oco(&self, request: v1::OcoRequest) -> Result<v1::OcoResponse, Error> {
-        self.check_list_support(&request).await?;
+        self.check_version().await?;
         let request = &v1::OcoRequest { request_id: or_new(request.request_id), ..request };
         let call = |node| async move { Self::orders(node).authorize_oco(request.clone()).await };
         self.call_hedged(Hedge::Order, call).await
     }
 
-    /// Refuses an OCO list if the cluster's feature level is too low for lists, or for a field of its stop
-    /// leg.
-    async fn check_list_support(&self, list: &v1::OcoRequest) -> Result<(), Error> {
-        self.require_level(&[OCO_LIST]).await?;
-        match &list.stop {
-            Some(stop) => self.check_support(stop).await,
-            None => Ok(()),
-        }
-    }
-
-    /// Checks an order against all controls, and places nothing. Fails as its submission would. Needs a node
-    /// of 0.4.0 or later.
+    /// Checks an order against all controls, and places nothing. Fails as its submission would.
     pub async fn check_order(&self, order: v1::NewOrder) -> Result<v1::CheckOrderResponse, Error> {
-        // A node of 0.4.0 would pass the order without these fields. It refuses older ones itself.
-        self.require_fields_of_level_7(&order).await?;
+        self.check_version_for(&order).await?;
         let request = &v1::CheckOrderRequest { order: Some(order) };
         let call = |node| async move { Self::orders(node).check(request.clone()).await };
         self.call_hedged(Hedge::Read, call).await
@@ -88,7 +75,7 @@ impl Client {
     /// Cancels an order and submits another one in its place. Both are authorised or neither.
     pub async fn replace(&self, request: v1::ReplaceRequest) -> Result<v1::ReplaceResponse, Error> {
         if let Some(order) = &request.order {
-            self.check_support(order).await?;
+            self.check_version_for(order).await?;
         }
         let request = &v1::ReplaceRequest { request_id: or_new(request.request_id), ..request };
         let call = |node| async move { Self::orders(node).replace(request.clone()).await };
@@ -101,7 +88,6 @@ impl Client {
     /// It goes to one node only, which has just answered: a silent node could execute it much later, and undo
     /// a later amendment.
     pub async fn amend(&self, request: v1::AmendRequest) -> Result<v1::AmendResponse, Error> {
-        self.require_level(&[AMENDMENT]).await?;
         let request = &v1::AmendRequest { request_id: or_new(request.request_id), ..request };
         self.call_repeatable(|node| async move { Self::orders(node).amend(request.clone()).await }).await
     }
@@ -162,9 +148,8 @@ impl Client {
         &self,
         request: v1::SetKillSwitchRequest,
     ) -> Result<v1::SetKillSwitchResponse, Error> {
-        // A node of 0.3.0 would skip the field, and leave the positions open.
-        if request.flatten && !self.has_level(FUTURES_LEVEL).await? {
-            return Err(flatten_level_too_low().into());
+        if request.flatten {
+            self.check_version().await?;
         }
 
         let request = &v1::SetKillSwitchRequest { request_id: or_new(request.request_id), ..request };
@@ -181,10 +166,6 @@ impl Client {
 
     /// Returns the market orders that a kill switch with `flatten` would send now, and sends none.
     pub async fn plan_flatten(&self, subject: v1::Subject) -> Result<v1::PlanFlattenResponse, Error> {
-        if !self.has_level(FUTURES_LEVEL).await? {
-            return Err(flatten_level_too_low().into());
-        }
-
         let request = &v1::PlanFlattenRequest { subject: Some(subject) };
         let call = |node| async move { Self::config(node).plan_flatten(request.clone()).await };
         self.call_hedged(Hedge::Read, call).await

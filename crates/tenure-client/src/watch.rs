@@ -48,7 +48,7 @@ impl Client {
         let after_serial = match after {
             Some(after) => after,
             // Take a fixed start: a watch that breaks before its first change must not miss any when it is
-            // reopened. A node of 0.3.0 sends no progress message with that start.
+            // reopened.
             None => {
                 // Only the header of the answer is needed: it has the present sequence number.
                 let request = v1::ListOrdersRequest { limit: 1, ..v1::ListOrdersRequest::default() };

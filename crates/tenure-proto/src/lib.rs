@@ -9,7 +9,6 @@
 
 pub mod cause;
 mod codec;
-pub mod level;
 pub mod reason;
 
 pub use cause::Cause;

@@ -201,8 +201,7 @@ pub fn all_reasons(status: &Status) -> Vec<(String, String)> {
 pub const LIMITS: &str = "limits";
 pub const FIELDS: &str = "fields";
 
-/// Returns all reasons of a refused order, each with its limit or its field. A node before 0.4.0 names
-/// neither.
+/// Returns all reasons of a refused order, each with its limit or its field.
 pub fn denials(status: &Status) -> Vec<crate::v1::Denial> {
     // The lists in the metadata have one item for each reason, in the same order.
     let metadata = status.get_details_error_info().map(|info| info.metadata).unwrap_or_default();

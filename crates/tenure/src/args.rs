@@ -36,7 +36,7 @@ use crate::cluster::safeguard::SafeguardCommand;
 use crate::cluster::upgrade::UpgradeCommand;
 use crate::dev::Dev;
 use crate::trading::balance::BalanceCommand;
-use crate::trading::desk::{Config, DeskCommand};
+use crate::trading::desk::DeskCommand;
 use crate::trading::journal::JournalCommand;
 use crate::trading::order::args::Order;
 use crate::trading::position::PositionCommand;
@@ -154,9 +154,6 @@ pub enum Command {
     /// Show and change the desk: venues, accounts, strategies and limits.
     #[command(subcommand)]
     Desk(DeskCommand),
-    /// The older name of `desk` and `node check --file-only`.
-    #[command(subcommand, hide = true)]
-    Config(Config),
     /// Refuse entries and cancel the resting ones, while bots go on managing their positions.
     Stop(Stop),
     /// Take back `stop`, and list the controls that others have set.

@@ -14,7 +14,7 @@ from tenure._lease import BaseLease
 from tenure._limits import CALL_TIMEOUT, CALL_TIMEOUT_MAX
 from tenure._order import OrderT, list_orders
 from tenure._plan import Plan
-from tenure._session import Session
+from tenure._session import NEWER_FIELDS, Session
 from tenure._settings import Tls
 from tenure._transport import Nodes
 from tenure._values import MODES, SCOPES, STATUSES, AccountMargin, Balance, LeaseState, Mode, OrderStatus, Position
@@ -215,11 +215,8 @@ class BaseClient(Generic[OrderT]):
         if not isinstance(request, described.request_type):
             raise TypeError(f"{method} takes a {described.request_type.__name__}, not a {type(request).__name__}")
 
-        # A node of 0.3.0 refuses the methods that it lacks, but would skip these fields.
-        yield from self._session.require_order_options(_newer_parts(request))
-        for order in (getattr(request, "order", None), getattr(request, "stop", None), *getattr(request, "orders", ())):
-            if isinstance(order, order_pb2.NewOrder):
-                yield from self._session.require_fields(order)
+        if _could_lose_field(request):
+            yield from self._session.check_version()
 
         return (yield from self._session.call(method, copy.deepcopy(request)))
 
@@ -241,17 +238,19 @@ class BaseClient(Generic[OrderT]):
         return self._order_type(self._session, message)
 
 
-def _newer_parts(request: Message) -> list[str]:
-    """Returns the names of the set fields whose loss would change the effect of a request."""
+def _could_lose_field(request: Message) -> bool:
+    """Returns whether an old node would skip a field that changes the effect of a request."""
     match request:
-        case config_pb2.SetKillSwitchRequest(flatten=True):
-            return ["flatten"]
-        case config_pb2.ApplyRequest() if any(account.HasField("futures") for account in request.configuration.accounts):
-            return ["futures"]
-        case account_pb2.AdjustPositionRequest() if request.position_side > common_pb2.POSITION_SIDE_BOTH:
-            return ["position_side"]
+        case config_pb2.SetKillSwitchRequest():
+            return request.flatten
+        case config_pb2.ApplyRequest():
+            return any(account.HasField("futures") for account in request.configuration.accounts)
+        case account_pb2.AdjustPositionRequest():
+            return request.position_side > common_pb2.POSITION_SIDE_BOTH
         case _:
-            return []
+            orders = (getattr(request, "order", None), getattr(request, "stop", None), *getattr(request, "orders", ()))
+            fields = (field.name for order in orders if isinstance(order, order_pb2.NewOrder) for field, _ in order.ListFields())
+            return not NEWER_FIELDS.isdisjoint(fields)
 
 
 def _subject(scope: str) -> common_pb2.Subject:

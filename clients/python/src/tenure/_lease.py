@@ -316,13 +316,7 @@ class BaseLease:
         request = lease_pb2.StandByRequest(name=self.name, holder=self.holder)
         try:
             while _clock.now() < deadline:
-                try:
-                    response = yield from self._call("LeaseService.StandBy", request)
-                except NotExecuted as error:
-                    if error.reason != "UNIMPLEMENTED":
-                        raise
-                    # A node of 0.3.0 lists no standbys.
-                    response = yield from self._call("LeaseService.Get", lease_pb2.GetRequest(name=self.name))
+                response = yield from self._call("LeaseService.StandBy", request)
 
                 # The watch reports a free lease at once, but its node may be frozen. So read again when the lease would expire.
                 lease = LeaseState._of(response.lease)

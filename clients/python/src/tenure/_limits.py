@@ -24,7 +24,7 @@ RECONNECT_PAUSE_MAX_MS = 1000
 # A connection whose other end vanished silently is noticed after twice this time.
 KEEPALIVE_MS = 2000
 
-# A refusal by a node of 0.3.0 can exceed the default of 8 KiB.
+# A refusal with many reasons can exceed the default of 8 KiB.
 TRAILER_BYTES_MAX = 1 << 20
 
 # A shorter lease leaves no time to renew it.

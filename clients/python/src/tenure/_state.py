@@ -26,7 +26,6 @@ class BaseState:
     def _get(self, key: str, default: Any = None) -> Plan[Any]:
         """Returns the value of a key, or `default`. A value that is no JSON, as the command line can set it, is returned as text."""
         require_text("key", key)
-        yield from self._session.require_state("the state of a lease")
 
         # A key sorts before all others that begin with it.
         request = lease_pb2.ReadStateRequest(name=self._lease, prefix=key, limit=1)
@@ -35,8 +34,6 @@ class BaseState:
 
     def _all(self) -> Plan[dict[str, Any]]:
         """Returns all values by key."""
-        yield from self._session.require_state("the state of a lease")
-
         values: dict[str, Any] = {}
         request = lease_pb2.ReadStateRequest(name=self._lease)
         while True:
@@ -60,7 +57,6 @@ class BaseState:
         return self._write([common_pb2.StateEntry(key=key)])
 
     def _write(self, change: list[common_pb2.StateEntry]) -> Plan[None]:
-        yield from self._session.require_state("the state of a lease")
         yield from self._call_under_lease("LeaseService.WriteState", lease_pb2.WriteStateRequest(name=self._lease, token=self._token, entries=change))
 
 

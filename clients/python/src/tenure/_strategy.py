@@ -168,7 +168,6 @@ class BaseStrategy(Generic[OrderT]):
             lease=self._origin.lease,
             token=self._origin.token,
         )
-        yield from self._session.require_order_options(["amendment"])
         response: order_pb2.AmendResponse = yield from self._call_under_lease("OrderService.Amend", request)
 
         if response.amendment.state == order_pb2.AMENDMENT_STATE_APPLIED:
@@ -351,11 +350,9 @@ class BaseStrategy(Generic[OrderT]):
         order.hold_ms = round(hold * 1000)
 
         try:
-            if method == "OrderService.SubmitOco":
-                yield from self._session.require_order_options(["OCO list"])
             # A term has the name of its field, and listing the fields of a message is slow.
             if not NEWER_FIELDS.isdisjoint(terms):
-                yield from self._session.require_fields(order)
+                yield from self._session.check_version()
             return (yield from self._repeat_while_held(method, request, order))
         except Error as error:
             error.key = order.key

@@ -170,8 +170,7 @@ class Position:
 
     In hedge mode LONG and SHORT are two positions. Only futures have `funding`, and only their open positions a `margin`.
 
-    `covered_quantity` is the part that confirmed stop-loss orders would close, and `stop_price` the nearest of their triggers. A
-    node before 0.5.0 reports neither.
+    `covered_quantity` is the part that confirmed stop-loss orders would close, and `stop_price` the nearest of their triggers.
     """
 
     account: str
@@ -464,7 +463,6 @@ def _decimal(text: str) -> Decimal | None:
 
 
 def _position_side(number: int) -> PositionSide:
-    # A node of 0.3.0 sends none.
     return cast(PositionSide, POSITION_SIDES.name(number) or "BOTH")
 
 

@@ -67,7 +67,7 @@ class OrderCursor(Generic[T]):
         return self._convert(response.order) if is_new else None
 
     def proves_progress(self, response: order_pb2.WatchOrdersResponse) -> bool:
-        # A node of 0.3.0 sends no progress, and is silent while no order changes.
+        # A message of progress has no order.
         return not response.HasField("order")
 
 
@@ -90,7 +90,7 @@ class LeaseCursor:
         return lease
 
     def proves_progress(self, response: lease_pb2.WatchResponse) -> bool:
-        # A new stream begins with the present state, so it is harmless also at a node of 0.3.0.
+        # A new stream begins with the present state, so it is harmless.
         return True
 
 

@@ -300,13 +300,13 @@ mod tests {
 
     #[test]
     fn next_names_order_or_retry() {
-        for (message, next) in [
-            ("the exchange has not shown the terms of order 29 yet; retry", "wait, and repeat the command"),
-            ("the exchange itself has placed order 29, so no bot can act on it", "tenure order get 29"),
-            ("stop 7 has triggered, and its order is listed by itself", "tenure order get 7"),
-            ("the order is closed", "tenure order get ID"),
+        let order = std::collections::HashMap::from([(wire::reason::ORDER.to_owned(), "29".to_owned())]);
+        for (refusal, next) in [
+            (Cause::NotYet.status(Reason::OrderState, "no terms yet"), "wait, and repeat the command"),
+            (Reason::OrderState.status_with("it has triggered", order), "tenure order get 29"),
+            (Reason::OrderState.status("the order is closed"), "tenure order get ID"),
         ] {
-            assert_eq!(Failure::from_status(Reason::OrderState.status(message)).next, next);
+            assert_eq!(Failure::from_status(refusal).next, next);
         }
     }
 
@@ -316,11 +316,13 @@ mod tests {
             (Reason::LoginRequired, "this needs a login", "tenure setup rotate DIR"),
             (Reason::LoginRequired, "this needs a login", "unix:/run/tenure/admin.sock"),
             (Reason::AccessDenied, "this needs the role admin, and the user has viewer", "ask an admin"),
-            (Reason::AccessDenied, "this needs the role viewer, and the user has backup", "another user"),
         ] {
             let next = Failure::from_status(reason.status(message)).next;
             assert!(next.contains(advice), "{message}: {next}");
         }
+
+        let of_timer = Cause::BackupRole.status(Reason::AccessDenied, "this needs the role viewer");
+        assert!(Failure::from_status(of_timer).next.contains("another user"));
     }
 
     /// Tries the refusing node at each place among the endpoints.

@@ -10,17 +10,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use domain::{
-    Access, AccessAction, AccessToken, Action, Audit, Credential, FeatureLevel, Rights, Role, Serial,
-    TokenHash, User, UserName, level,
+    Access, AccessAction, AccessToken, Action, Audit, Credential, Rights, Role, Serial, TokenHash, User,
+    UserName,
 };
 
 /// Action of the audit record by which a history remembers the token of a first user. It is stored, and must
 /// not change.
 pub(crate) const AUDIT_ACTION: &str = "first admin";
-
-/// Feature level of the first build that knows first admins. An initial member with an older build would be
-/// open until it has the first state.
-const LEVEL_MIN: FeatureLevel = FeatureLevel(6);
 
 /// The first users by their names. One must be an admin. Without any, a new cluster begins open.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -44,16 +40,6 @@ pub(crate) struct Admission {
 impl FirstUsers {
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
-    }
-
-    /// Returns the feature level that every initial member must be able to read.
-    pub(crate) fn level_min(&self) -> FeatureLevel {
-        let level_of = |user: &FirstUser| match user.role {
-            Role::Client => level::CLIENT_ROLE,
-            Role::Backup => level::LEAST_PRIVILEGE,
-            Role::Viewer | Role::Trader | Role::Operator | Role::Admin => LEVEL_MIN,
-        };
-        self.0.values().map(level_of).max().unwrap_or(LEVEL_MIN)
     }
 
     /// Returns the users of a node without a state. No command has added them, so their serials are 0.
@@ -80,7 +66,7 @@ impl FirstUsers {
         let mut bytes = Vec::new();
         for (name, FirstUser { role, token: hash }) in &self.0 {
             bytes.extend(name.as_str().as_bytes());
-            // Admins keep the encoding of 0.4.0, which knows no other role here. No name has a space.
+            // No name has a space.
             if *role != Role::Admin {
                 bytes.extend(format!(" {role}").as_bytes());
             }

@@ -120,7 +120,6 @@ pub use peer::incoming::Incoming;
 pub use read::reads::Reading;
 pub use replica::Replica;
 pub use replica::backup::{ArchivedEntry, BackupError};
-pub use replica::peer_status::PeerStatus;
 pub use replica::start::Start;
 pub use samples::latency::Latencies;
 pub use samples::{SampleRange, Samples};

@@ -63,7 +63,7 @@ struct Difference<'a> {
 fn differences<'a>(listed: &'a v1::Member, advertised: &'a v1::Member) -> Vec<Difference<'a>> {
     let mut differences = Vec::new();
     for ((listener, listed), (_, advertised)) in addresses(listed).into_iter().zip(addresses(advertised)) {
-        // An old version does not report every listener. Host names ignore case.
+        // A node need not have every listener. Host names ignore case.
         if !advertised.is_empty() && !listed.eq_ignore_ascii_case(advertised) {
             differences.push(Difference { listener, listed, advertised });
         }

@@ -298,6 +298,14 @@ fn node_problems(node: &v1::DiagnosedNode, is_serving: bool) -> Vec<Problem> {
 /// Returns the problem of an unfinished upgrade, if there is one: the versions differ, or the cluster's
 /// feature level (its log format) is lower than all nodes can read.
 pub(crate) fn upgrade(view: &v1::Diagnosis) -> Option<Problem> {
+    // A node refuses clients below the level before its newest.
+    let newest_level = view.nodes.iter().filter_map(|node| node.newest_level).max();
+    if view.leader.is_some() && newest_level.is_some_and(|newest| newest > view.level + 1) {
+        let what =
+            format!("the cluster has feature level {}, so it refuses all writes and orders", view.level);
+        return Some(Code::UpgradeUnfinished.critical(what, "tenure upgrade finish"));
+    }
+
     let versions: BTreeSet<&str> = view.nodes.iter().filter_map(|node| node.version.as_deref()).collect();
     if versions.len() > 1 {
         let what = format!("the nodes run different versions: {}", Vec::from_iter(versions).join(", "));

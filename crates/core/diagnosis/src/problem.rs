@@ -113,7 +113,6 @@ codes! {
     PricesMissing => "prices_missing",
     ComparisonFailed => "comparison_failed",
     RowsUnreadable => "rows_unreadable",
-    OrdersNotSent => "orders_not_sent",
     AssetsDiffer => "assets_differ",
     FlattenWaiting => "flatten_waiting",
     FlattenIncomplete => "flatten_incomplete",

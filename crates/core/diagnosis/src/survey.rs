@@ -12,13 +12,11 @@ use wire::v1;
 #[derive(Clone, Debug, Default)]
 pub struct Survey {
     pub answers: Vec<v1::StatusResponse>,
-    /// Members that reported only their version.
-    pub builds: Vec<v1::MemberBuild>,
 }
 
 impl From<Vec<v1::StatusResponse>> for Survey {
     fn from(answers: Vec<v1::StatusResponse>) -> Self {
-        Self { answers, builds: Vec::new() }
+        Self { answers }
     }
 }
 
@@ -98,7 +96,7 @@ impl Survey {
         self.answers.iter().max_by_key(|answer| (applied(answer), trading_rows(answer)))
     }
 
-    /// Returns the verdicts of the newest answer that has any. A node before 0.4.0 has none.
+    /// Returns the verdicts of the newest answer that has any.
     pub(crate) fn verdicts(&self) -> Vec<v1::Verdict> {
         let with_verdicts = self.answers.iter().filter(|answer| !answer.verdicts.is_empty());
         with_verdicts
@@ -108,7 +106,7 @@ impl Survey {
     }
 
     /// Returns the leader's records of safeguards, so that they are judged by its clock. Without them,
-    /// returns the newest. A node before 0.5.0 has none.
+    /// returns the newest.
     pub(crate) fn safeguards(&self) -> Option<&v1::SafeguardRecords> {
         let has_records = |answer: &&v1::StatusResponse| answer.safeguards.is_some();
         let newest = self.answers.iter().filter(has_records).max_by_key(|answer| applied(answer));

@@ -104,7 +104,7 @@ pub fn is_unused(verdict: &v1::Verdict) -> bool {
 pub fn reports(problem: &v1::Problem, obstacle: &v1::Obstacle) -> bool {
     let is_same_subject = match &obstacle.subject {
         Some(subject) => *subject == problem.subject,
-        // A node up to 0.5.0 names none. Its obstacle begins with the problem's text, and can add a reason.
+        // An obstacle without one begins with the problem's text, and can add a reason.
         None => obstacle.what.starts_with(&problem.what),
     };
     obstacle.code == problem.code && is_same_subject

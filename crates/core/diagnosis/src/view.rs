@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 
-use domain::FeatureLevel;
 use domain::trading::BlockCause;
 use wire::v1;
 
@@ -27,7 +26,7 @@ pub(crate) fn of(survey: &Survey, now_ms: i64) -> v1::Diagnosis {
         term: statuses().map(|node| node.term).max().unwrap_or(0),
         leader: proven.and_then(|answer| answer.proven_leader),
         active: proven.and_then(|answer| answer.proven_active),
-        level: statuses().map(|node| known_level(node.level)).max().unwrap_or(0),
+        level: statuses().map(|node| node.level).max().unwrap_or(0),
         failure_tolerance: failure_tolerance(&nodes),
         problems: Vec::new(),
         nodes,
@@ -115,7 +114,8 @@ fn node(survey: &Survey, member: v1::Member) -> v1::DiagnosedNode {
     let id = member.id;
     let no_answer = v1::StatusResponse::default();
     let answer = survey.answer_of(id).unwrap_or(&no_answer);
-    let (version, newest_level) = build(survey, id, answer).unzip();
+    let (version, newest_level) =
+        answer.node.as_ref().map(|node| (node.version.clone(), node.newest_level)).unzip();
 
     let statuses = survey.answers.iter().filter_map(|answer| answer.node.as_ref());
     let longest_log = statuses.map(|status| status.last_log).max().unwrap_or(0);
@@ -123,7 +123,7 @@ fn node(survey: &Survey, member: v1::Member) -> v1::DiagnosedNode {
     let leader = survey.leader();
     let clock = leader.and_then(|leader| leader.clocks.iter().find(|clock| clock.node == id));
     let up = match leader {
-        // A leader of version 0.1.0 does not report which members are up.
+        // A new leader has not checked its members yet.
         Some(leader) if !leader.up.is_empty() => Some(leader.up.contains(&id)),
         _ => None,
     };
@@ -145,23 +145,6 @@ fn node(survey: &Survey, member: v1::Member) -> v1::DiagnosedNode {
         passwords: answer.passwords,
         latent_faults: self_checks::confirmed(survey, answer),
     }
-}
-
-/// Returns the version of a node's program, and the newest feature level that it can read. `None` if the node
-/// does not answer.
-fn build(survey: &Survey, id: u64, answer: &v1::StatusResponse) -> Option<(String, u32)> {
-    if let Some(status) = &answer.node {
-        return Some((status.version.clone(), known_level(status.newest_level)));
-    }
-
-    // An old node reports only its build.
-    let build = survey.builds.iter().find(|build| build.id == id)?;
-    build.version.clone().zip(build.newest_level)
-}
-
-/// Returns the feature level. A node of version 0.1.0 does not report one.
-fn known_level(level: u32) -> u32 {
-    level.max(FeatureLevel::UNRECORDED.0)
 }
 
 /// Returns the account with a trading block (`closure`: why it takes no orders) if it is not reconciled, and

@@ -112,15 +112,6 @@ fn lone_node_reports_no_quorum() {
     assert_eq!((alone.leader, alone.problems[0].severity()), (None, Severity::Critical));
 }
 
-/// Node 3 is too old to give its status, and reports only its version.
-#[test]
-fn older_peer_counts_as_reachable() {
-    let build =
-        v1::MemberBuild { id: 3, name: "node3".into(), version: Some("0.2.0".into()), newest_level: Some(4) };
-    let mixed = diagnose(Survey { answers: vec![answer(1), answer(2)], builds: vec![build] }, 0);
-    assert_eq!((codes(&mixed), mixed.failure_tolerance), (vec!["versions_differ"], 1));
-}
-
 /// All nodes can read a higher feature level than the cluster has. A node that does not answer may be too old
 /// for it.
 #[test]

@@ -79,7 +79,7 @@ pub struct Entry {
     /// Last TTL, in milliseconds.
     pub ttl_ms: Option<u64>,
     /// Whether a client has acquired or renewed this value as a lease. Never set below
-    /// [`level::BLOCKED_KEYS_STAY`](crate::level::BLOCKED_KEYS_STAY).
+    /// [`level::BLOCKED_KEYS_STAY`].
     pub is_acquired: bool,
 }
 

@@ -9,7 +9,7 @@
 use domain::{Action, Command, FeatureLevel};
 
 use crate::DecodeError;
-use crate::payload::{format_of, format_of_id};
+use crate::payload::{format_of, format_of_command};
 
 /// Returns the feature level that the group must have before `action` is proposed. Below it, some nodes might
 /// be unable to read the entry.
@@ -21,14 +21,16 @@ pub fn required_level(action: &Action) -> FeatureLevel {
     }
 }
 
-/// Returns the feature level that a whole command needs: the greater of those of its action and of its
-/// idempotency key.
+/// Does the same as [`required_level`] for a whole command, with its idempotency key.
 pub fn required_level_of_command(command: &Command) -> FeatureLevel {
-    required_level(&command.action).max(FeatureLevel(format_of_id(command)))
+    match command.action {
+        Action::RaiseLevel { .. } => FeatureLevel::UNRECORDED,
+        _ => FeatureLevel(format_of_command(command)).max(FeatureLevel::UNRECORDED),
+    }
 }
 
-/// Returns the first release of the program that can read the level, such as `0.3.0`, for the error message
-/// of an older one. Empty if no level was recorded.
+/// Returns the first release of the program that can read the level, for the error message of an older one.
+/// Empty if no level was recorded.
 pub fn needs(level: FeatureLevel) -> String {
     let version = level.first_version().filter(|_| level.is_recorded());
     version.unwrap_or_default().to_owned()

@@ -44,7 +44,6 @@ pub mod switch;
 mod totals;
 pub mod trading;
 mod transaction;
-mod unicode_names;
 mod value;
 
 pub use error::DecodeError;

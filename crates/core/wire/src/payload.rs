@@ -4,29 +4,19 @@
 //! it. An entry that a node cannot decode must stop the node: it must never be skipped.
 //!
 //! The number of a format is also a *feature level*. An operator raises the level of the cluster when every
-//! member can read that format, and until then commands that need it are refused. The functions
-//! `is_…_of_level_N` return whether a command uses something that format N has added; `format_of` asks them,
-//! newest first.
+//! member can read that format, and until then commands that need it are refused.
 
 use bytes::Bytes;
-use domain::orders::command::{Authority, BotState, Cancel, OrderAction};
-use domain::orders::{Fact, PositionSide, Report};
-use domain::trading::account::OnDifference;
+use domain::trading::BlockCause;
 use domain::trading::command::TradingAction;
-use domain::trading::flatten::ResidualKind;
-use domain::trading::{BlockCause, Draft, LedgerEntry};
-use domain::{
-    AccessAction, Action, Command, Credential, Decision, FeatureLevel, IdempotencyKey, LogTime, Role,
-    Safeguard, Stamp,
-};
+use domain::{Action, BotAction, Command, Decision, FeatureLevel, LogTime, Safeguard, Stamp};
 use prost::Message;
 
 use crate::error::{decode_message, required_field};
-use crate::unicode_names::has_unicode_name;
 use crate::{DecodeError, level, log};
 
-/// Newest entry format that this build reads. It equals its newest [`FeatureLevel`]. Each entry is written in
-/// the oldest format that can represent it, so that nodes of the previous release can read all entries until
+/// Newest entry format that this build reads. It equals its newest [`FeatureLevel`]. An entry has it only if
+/// the format before cannot represent it, so that nodes of the previous release can read all entries until
 /// the level is raised.
 ///
 /// | format | new kinds of entries | first version |
@@ -44,6 +34,7 @@ use crate::{DecodeError, level, log};
 /// A released format never changes: new kinds of entries get the next number.
 pub const FORMAT_VERSION: u32 = FeatureLevel::NEWEST.0;
 const FORMAT_VERSION_MIN: u32 = 1;
+const FORMAT_BEFORE: u32 = FeatureLevel::OLDEST_SERVED.0;
 
 /// Payload of a log entry.
 #[derive(Clone, Debug, PartialEq)]
@@ -77,131 +68,15 @@ pub fn encode_payload(payload: &Payload) -> Bytes {
     log::Entry { version, payload: Some(payload), needs }.encode_to_vec().into()
 }
 
-/// Returns the oldest format that can represent every command of the entry.
+/// Returns the format of an entry, which is the newest among those of its commands.
 fn entry_format(payload: &Payload) -> u32 {
-    match payload {
-        Payload::Batch { commands, .. } => {
-            let versions =
-                commands.iter().map(|command| format_of(&command.action).max(format_of_id(command)));
-            versions.max().unwrap_or(FORMAT_VERSION_MIN)
-        }
-        Payload::Blank | Payload::Membership(_) => FORMAT_VERSION_MIN,
-    }
+    let Payload::Batch { commands, .. } = payload else { return FORMAT_VERSION_MIN };
+    commands.iter().map(format_of_command).max().unwrap_or(FORMAT_VERSION_MIN)
 }
 
-/// Returns the oldest format that can represent the idempotency key of the command.
-pub(crate) fn format_of_id(command: &Command) -> u32 {
-    match command.once {
-        Some(IdempotencyKey { fingerprint: Some(_), .. }) => 6,
-        _ => FORMAT_VERSION_MIN,
-    }
-}
-
-/// Returns whether an order command needs at least format 5: one of its new facts, a resolution by an
-/// operator, or a cancel on the authority of the cluster itself.
-fn is_order_of_level_5(action: &OrderAction) -> bool {
-    match action {
-        OrderAction::Report(report) => {
-            matches!(report.fact, Fact::Withheld(_) | Fact::Forgotten | Fact::Listed(_))
-        }
-        OrderAction::Resolve { .. } | OrderAction::Cancel(Cancel { by: Authority::Cluster, .. }) => true,
-        OrderAction::Submit(_)
-        | OrderAction::SubmitOco(_)
-        | OrderAction::Cancel(_)
-        | OrderAction::Replace(_)
-        | OrderAction::Amend(_)
-        | OrderAction::StopStep(_)
-        | OrderAction::StandIn(_)
-        | OrderAction::Adopt { .. }
-        | OrderAction::Close(_) => false,
-    }
-}
-
-/// Returns whether an order command needs at least format 6: an OCO list, an amendment, an order that closes
-/// a position, an order with options, or a report with fields of that format.
-fn is_order_of_level_6(action: &OrderAction) -> bool {
-    match action {
-        OrderAction::SubmitOco(_) | OrderAction::Amend(_) | OrderAction::Close(_) => true,
-        OrderAction::Report(report) => is_report_of_level_6(report),
-        _ => action.submit().is_some_and(|submit| !submit.intent.options.is_empty()),
-    }
-}
-
-/// Returns whether a report about an order needs at least format 6, which has added futures and the quote
-/// amounts of fills.
-fn is_report_of_level_6(report: &Report) -> bool {
-    use Fact::{Amend, Ended, Forced, TriggerFailed, Triggered};
-    let mut fills = report.trades().iter().map(|(_, fill)| fill);
-
-    matches!(report.fact, Amend { .. } | Triggered | TriggerFailed(_) | Ended | Forced(_))
-        || report.terms.as_ref().is_some_and(|terms| terms.position_side != PositionSide::Both)
-        || fills.any(|fill| fill.quote_quantity.is_some() || fill.realized_profit.is_some())
-}
-
-/// Returns whether an order command is of a kind that format 7 has added, or sets one of its fields.
-fn is_order_of_level_7(action: &OrderAction) -> bool {
-    match action {
-        OrderAction::StopStep(_) | OrderAction::Adopt { .. } => true,
-        OrderAction::Report(report) => report.has_conditions() || report.client_id.is_some(),
-        // An order can also write the state of its lease, or report on the files of its bot.
-        _ => action.submit().is_some_and(|submit| {
-            submit.state != BotState::default() || submit.intent.options.needs_level_7()
-        }),
-    }
-}
-
-/// Returns whether a trading command is of a kind that format 4 has added.
-fn is_trading_of_level_4(action: &TradingAction) -> bool {
-    use TradingAction::{RecordLedger, RecordPrice, TurnBreaker};
-    matches!(action, TurnBreaker { .. } | RecordLedger { .. } | RecordPrice { .. })
-}
-
-/// Returns whether a trading command is of a kind that format 5 has added, or sets one of its settings.
-fn is_trading_of_level_5(action: &TradingAction) -> bool {
-    use TradingAction::{
-        AcceptFinding, AdjustPosition, AdvanceMassCancel, Configure, KillAndCancel, RecordBalance, SetBlock,
-    };
-    match action {
-        Configure { draft, .. } => is_draft_of_level_5(draft),
-        _ => matches!(
-            action,
-            SetBlock { .. }
-                | KillAndCancel { .. }
-                | AdvanceMassCancel { .. }
-                | AdjustPosition { .. }
-                | RecordBalance { .. }
-                | AcceptFinding { .. }
-        ),
-    }
-}
-
-/// Returns whether a desk configuration sets a setting that format 5 has added. An older node would ignore
-/// it.
-fn is_draft_of_level_5(draft: &Draft) -> bool {
-    let Draft { accounts, strategies, .. } = draft;
-    draft.all_limits().any(|limits| limits.daily_loss_max.is_some())
-        || accounts.iter().any(|account| account.watch || account.on_difference != OnDifference::Warn)
-        || strategies.iter().any(|strategy| strategy.cancel_after_lease_loss_ms.is_some())
-}
-
-/// Returns whether a trading command is of a kind that format 6 has added, or sets one of its fields. An
-/// older node would ignore such a field, and so compute another state.
-fn is_trading_of_level_6(action: &TradingAction) -> bool {
-    match action {
-        TradingAction::Configure { draft, .. } => {
-            draft.all_limits().any(|limits| limits.limit_exits.or(limits.long_only).is_some())
-                || draft.accounts.iter().any(|account| account.close_on_unknown || account.futures.is_some())
-                || draft.strategies.iter().any(|strategy| strategy.keep_stops || strategy.standbys_min > 0)
-        }
-        TradingAction::KillAndCancel { keep_stops, flatten, .. } => *keep_stops || *flatten,
-        // The causes are declared from the oldest to the newest, and `TooLate` is the first of format 6.
-        TradingAction::SetBlock { block: Some(block), .. } => block.cause >= BlockCause::TooLate,
-        TradingAction::AdjustPosition { adjustment, .. } => adjustment.position_side != PositionSide::Both,
-        TradingAction::SetDay { .. }
-        | TradingAction::EndFlatten { .. }
-        | TradingAction::RecordFutures { .. } => true,
-        _ => false,
-    }
+pub(crate) fn format_of_command(command: &Command) -> u32 {
+    let has_fingerprint = command.once.is_some_and(|once| once.fingerprint.is_some());
+    format_of(&command.action).max(if has_fingerprint { FORMAT_BEFORE } else { FORMAT_VERSION_MIN })
 }
 
 /// Returns whether a trading command is of a kind that format 9 has added, or sets one of its fields.
@@ -216,122 +91,39 @@ fn is_trading_of_level_9(action: &TradingAction) -> bool {
     }
 }
 
-fn is_order_of_level_8(action: &OrderAction) -> bool {
-    match action {
-        OrderAction::Report(report) => report.created_ms.is_some() || report.fact == Fact::Activated,
-        _ => matches!(action, OrderAction::StandIn(_)),
-    }
-}
-
-fn is_trading_of_level_8(action: &TradingAction) -> bool {
-    use TradingAction::{AdjustPosition, Configure, Journal, RecordReads, Resume, Suspend};
-    match action {
-        Configure { draft, .. } => draft.venues.iter().any(|venue| venue.kind.bridged_exchange().is_some()),
-        Journal { .. } | AdjustPosition { key: Some(_), .. } | RecordReads { .. } => true,
-        Suspend { .. } | Resume { .. } => true,
-        _ => false,
-    }
-}
-
-/// Returns whether a trading command is of a kind that format 7 has added, or sets one of its fields.
-fn is_trading_of_level_7(action: &TradingAction) -> bool {
-    match action {
-        TradingAction::EndFlatten { residuals, .. } => {
-            residuals.iter().any(|residual| residual.kind != ResidualKind::Final)
-        }
-        TradingAction::Configure { draft, .. } => draft
-            .strategies
-            .iter()
-            .any(|strategy| strategy.protect_positions || strategy.stop_required.is_some()),
-        TradingAction::EngageDelayed(_)
-        | TradingAction::RecordPrices { .. }
-        | TradingAction::CountRejection(_)
-        | TradingAction::RecordLedger { entry: LedgerEntry::Renumber { .. }, .. }
-        | TradingAction::AcknowledgeLostStop { .. } => true,
-        _ => false,
-    }
-}
-
-/// Returns whether a command on users has the role `backup` or the issuer of a token, which format 7 has
-/// added.
-fn is_access_of_level_7(action: &AccessAction) -> bool {
-    match action {
-        AccessAction::SetCredential { credential: Credential::Token { issuer, .. }, .. } => issuer.is_some(),
-        _ => role_of(action) == Some(Role::Backup),
-    }
-}
-
-/// Returns the role that a command gives a user.
-fn role_of(action: &AccessAction) -> Option<Role> {
-    match action {
-        AccessAction::AddUser { rights, .. } => Some(rights.role),
-        AccessAction::ChangeRights { change, .. } => change.role,
-        _ => None,
-    }
-}
-
-/// Returns the oldest format that can represent the action with all fields that are set in it.
+/// Returns the format in which an action is written. Those that a cluster takes at every level have one that
+/// every release reads, so that an operator can still go back.
 pub(crate) fn format_of(action: &Action) -> u32 {
-    // The arms go from the newest format to the oldest, so that the newest thing in an action decides.
     match action {
-        // A build that cannot read the new level must stop at this entry, and not at a later one. The command
-        // itself exists since format 4.
-        Action::RaiseLevel { level, .. } => level.0.max(4),
+        // A build that cannot read the new level must stop at this entry, and not at a later one.
+        Action::RaiseLevel { level, .. } => level.0,
+
+        Action::Tick
+        | Action::Members { .. }
+        | Action::ReserveNode { .. }
+        | Action::RecordTenure(_)
+        | Action::Checkpoint
+        | Action::ReportDigest { .. }
+        | Action::Audit(_) => FORMAT_VERSION_MIN,
+        Action::Trading(trading) if matches!(**trading, TradingAction::SetKillSwitch { .. }) => {
+            FeatureLevel::UNRECORDED.0
+        }
 
         Action::Trading(trading) if is_trading_of_level_9(trading) => 9,
-        Action::Bot(bot)
-            if matches!(**bot, domain::BotAction::Disown { .. } | domain::BotAction::NoteHeldBack { .. }) =>
-        {
-            9
-        }
+        Action::Bot(bot) if matches!(**bot, BotAction::Disown { .. } | BotAction::NoteHeldBack { .. }) => 9,
         Action::RecordDecision { decision, .. }
             if **decision == Decision::AcceptAbsence(Safeguard::Alerts) =>
         {
             9
         }
 
-        Action::Trading(trading) if is_trading_of_level_8(trading) => 8,
-        Action::Order(order) if is_order_of_level_8(order) => 8,
-        Action::Access(access) if role_of(access) == Some(Role::Client) => 8,
-        Action::Election(_) => 8,
-
-        Action::Order(order) if is_order_of_level_7(order) => 7,
-        Action::Trading(trading) if is_trading_of_level_7(trading) => 7,
-        Action::Access(access) if is_access_of_level_7(access) => 7,
-        Action::RecordJob { job, .. } if !job.warning.is_empty() => 7,
-        Action::Bot(_) | Action::RecordDecision { .. } => 7,
-
-        Action::Release { is_failure: true, .. }
-        | Action::MoveElement { .. }
-        | Action::AcceptFewerVoters { .. }
-        | Action::RecordDiskLow(_) => 6,
-        Action::Order(order) if is_order_of_level_6(order) => 6,
-        Action::Trading(trading) if is_trading_of_level_6(trading) => 6,
-
-        // Transactions exist since format 2, and their actions can need a newer one.
-        Action::Transaction { actions, .. } => actions.iter().map(format_of).fold(2, u32::max),
-
-        _ if has_unicode_name(action) => 5,
-        Action::RecordClock(_) | Action::RecordJob { .. } => 5,
-        Action::Order(order) if is_order_of_level_5(order) => 5,
-        Action::Trading(trading) if is_trading_of_level_5(trading) => 5,
-
-        Action::Trading(trading) if is_trading_of_level_4(trading) => 4,
-        Action::BeginEpoch { .. } | Action::Access(_) => 4,
-
-        Action::Order(_) | Action::Trading(_) => 3,
-        Action::Copy { .. }
-        | Action::Alter { .. }
-        | Action::Publish(_)
-        | Action::LoadScript(_)
-        | Action::FlushScripts => 2,
-        _ => FORMAT_VERSION_MIN,
+        Action::Transaction { actions, .. } => actions.iter().map(format_of).fold(FORMAT_BEFORE, u32::max),
+        _ => FORMAT_BEFORE,
     }
 }
 
-/// Returns the first release of the program, such as `0.3.0`, that can read the entries after this one. It is
-/// empty except on the entry that raises the level: an older build stops there, and names that release in its
-/// error.
+/// Returns the first release of the program that can read the entries after this one. It is empty except on
+/// the entry that raises the level: an older build stops there, and names that release in its error.
 fn needs(payload: &Payload) -> String {
     let Payload::Batch { commands, .. } = payload else { return String::new() };
     let raised = commands.iter().filter_map(|command| match command.action {

@@ -5,10 +5,6 @@
 
 use domain::orders::reason::{Field, Reason as OrderReason};
 pub use tenure_proto::cause::{CAUSES, Cause, ORDER, order_of};
-pub use tenure_proto::level::{
-    AMENDMENT, FUTURES_LEVEL, OCO_LIST, fields_of_level_7, flatten_level_too_low, futures_level_too_low,
-    futures_orders_level_too_low, has_state, level_too_low, newer_fields, state_level_too_low,
-};
 pub use tenure_proto::reason::{
     DOMAIN, FIELDS, LIMITS, Reason, all_reasons, denials, reason_of, retry_after,
 };

@@ -5,14 +5,13 @@
 
 use consensus::{Reading, Replica};
 use domain::trading::command::{TradingAction, TradingAnswer};
-use domain::{Action, Answer, LogTime, NodeId, Outcome, Serial, State, level};
+use domain::{Action, Answer, LogTime, NodeId, Outcome, Serial, State};
 use tokio::time::timeout;
 use tonic::Status;
-use wire::reason::state_level_too_low;
 use wire::v1;
 
 use crate::limits::APPLIED_WITHIN;
-use crate::refusal::{Reason, from_propose, from_read, from_refusal};
+use crate::refusal::{Reason, from_propose, from_refusal};
 use crate::write_id::WriteId;
 
 /// Executes an action, only once if it has a `request_id`. Returns a refusal by the state as an error.
@@ -35,17 +34,6 @@ pub(crate) async fn propose_refusable(
         None => replica.propose(vec![action]).await.pop(),
     };
     result.expect("one action has one result").map_err(from_propose)
-}
-
-/// Refuses a request or its part, naming it, below the feature level at which a lease has state.
-pub(crate) async fn require_state_level(replica: &Replica, part: &str) -> Result<(), Status> {
-    if replica.local().level() >= level::STANDBYS {
-        return Ok(());
-    }
-
-    // Another node may just have raised the level.
-    let reading = replica.read().await.map_err(from_read)?;
-    if reading.state().level() >= level::STANDBYS { Ok(()) } else { Err(state_level_too_low(part)) }
 }
 
 /// Returns the error for a repeated `request_id` whose first request was a different one.

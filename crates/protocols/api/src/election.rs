@@ -9,7 +9,7 @@ use domain::limits::{
 };
 use domain::reliability::spans::{Span, covered_ms, merged, overlap, span};
 use domain::trading::Configuration;
-use domain::{Action, Answer, Audit, Elections, LeaseName, Refusal, State, level};
+use domain::{Action, Answer, Audit, Elections, LeaseName, Refusal, State};
 use tonic::Status;
 use wire::v1;
 
@@ -126,14 +126,13 @@ pub(crate) async fn list(replica: &Replica) -> Result<v1::ListElectionsResponse,
 pub(crate) async fn history(replica: &Replica, name: &str) -> Result<v1::ListGrantsResponse, Status> {
     let lease = lease_name(name)?;
     let reading = replica.read().await.map_err(from_read)?;
-    let (header, (history, level)) = read_state(replica, &reading, |state, _| {
-        (state.elections().histories.get(&lease).cloned(), state.level())
-    });
+    let (header, history) =
+        read_state(replica, &reading, |state, _| state.elections().histories.get(&lease).cloned());
 
     let Some(History { since, grants, .. }) = history else {
-        let next = if level < level::ELECTIONS { "tenure upgrade finish" } else { "tenure election add" };
-        let why =
-            format!("{name} has no history: only elections and the leases of strategies do; see `{next}`");
+        let why = format!(
+            "{name} has no history: only elections and the leases of strategies do; see `tenure election add`"
+        );
         return Err(Reason::NotFound.status(why));
     };
     let show = |Grant { holder, token, from, to, end }| v1::Grant {

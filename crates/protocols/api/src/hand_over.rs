@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 use tonic::Status;
 use wire::v1;
 
-use crate::call::{header, local_header, propose, read_state, require_state_level, reused_request_id};
+use crate::call::{header, local_header, propose, read_state, reused_request_id};
 use crate::lease::{lease_name, to_wire, token};
 use crate::limits::{HAND_OVER_POLL_INTERVAL, REPORT_WAIT};
 use crate::refusal::{Reason, from_read, from_refusal};
@@ -26,8 +26,6 @@ pub(crate) async fn ask(
 ) -> Result<v1::HandOverResponse, Status> {
     let v1::HandOverRequest { name, reason, request_id: _ } = request;
     let lease = lease_name(&name)?;
-    require_state_level(replica, "a hand-over").await?;
-
     let reading = replica.read().await.map_err(from_read)?;
     let (_, held) = read_state(replica, &reading, |state, now| state.lease(&lease.key(), now));
     // The read fails if a Redis client keeps a value of another type under this name.
@@ -76,7 +74,7 @@ fn check_parties(lease: &v1::Lease) -> Result<(), Status> {
     // The request reaches a holder only in the answer to its report.
     let Some(v1::HolderReport { save_fault, .. }) = report else {
         return Err(Reason::Refused.status(format!(
-            "{}, the holder of {name}, cannot be asked: that takes `tenure lease exec` of 0.5.0 or later, or a client library with a watchdog; stop it on its machine",
+            "{}, the holder of {name}, cannot be asked: that takes `tenure lease exec`, or a client library with a watchdog; stop it on its machine",
             lease.holder()
         )));
     };

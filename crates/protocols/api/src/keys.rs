@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use diagnosis::Code;
 use domain::limits::KEYS_MAX;
-use domain::{Key, Kind, LeaseName, State, Token, level};
+use domain::{Key, Kind, LeaseName, State, Token};
 use wire::v1;
 
 use crate::limits::RISK_NOTES_PER_CODE_MAX;
@@ -88,16 +88,11 @@ fn full_store(state: &State) -> Option<v1::TradingNote> {
     }
 
     let (database, largest) = state.keys().counts().iter().max_by_key(|(_, counts)| counts.keys)?;
-    let desk_leases = if state.level() >= level::RISK_RULES {
-        "except the leases of the desk"
-    } else {
-        "also the leases of the desk until the upgrade is finished"
-    };
     Some(warning(
         Code::KeyStoreFull,
         "",
         format!(
-            "the key store has reached its limit of {KEYS_MAX} keys, {} of them in database {database}: new keys are refused, {desk_leases}",
+            "the key store has reached its limit of {KEYS_MAX} keys, {} of them in database {database}: new keys are refused, except the leases of the desk",
             largest.keys
         ),
         "delete keys, and move caches and queues to a Redis server".into(),

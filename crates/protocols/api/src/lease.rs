@@ -38,16 +38,6 @@ struct LeaseOutcome {
     lease: Option<domain::Lease>,
 }
 
-impl LeaseOutcome {
-    /// Refuses the grant of another holder or token. Below feature level 6, the log repeats a grant for any
-    /// request under its id.
-    fn check_grant(&self, holder: &str, token: Option<Token>) -> Result<(), Status> {
-        let Some(lease) = self.lease.as_ref().filter(|_| self.granted) else { return Ok(()) };
-        let is_own = *lease.holder == *holder.as_bytes() && token.is_none_or(|token| token == lease.token);
-        if is_own { Ok(()) } else { Err(reused_request_id()) }
-    }
-}
-
 impl Leases {
     /// Creates the service. `wall_ms` is the clock for the audit history.
     pub fn new(replica: Replica, wall_ms: WallClock) -> Self {
@@ -177,7 +167,6 @@ impl LeaseService for Leases {
         let v1::AcquireRequest { name, holder, ttl_ms, take_over, request_id: _ } = request.into_inner();
         let action = Action::Acquire { key: key(&name)?, holder: parse_holder(&holder)?, ttl_ms, take_over };
         let outcome = self.execute(&id, action).await?;
-        outcome.check_grant(&holder, None)?;
         Ok(Response::new(v1::AcquireResponse {
             header: Some(outcome.header),
             acquired: outcome.granted,
@@ -191,7 +180,6 @@ impl LeaseService for Leases {
         let token = Some(token(number)?);
         let action = Action::Renew { key: key(&name)?, holder: parse_holder(&holder)?, token, ttl_ms };
         let outcome = self.execute(&id, action).await?;
-        outcome.check_grant(&holder, token)?;
         if !outcome.granted {
             return Err(not_held(&holder, token, &outcome));
         }
@@ -209,10 +197,8 @@ impl LeaseService for Leases {
         let v1::ReleaseRequest { name, holder, token: number, request_id: _, failed, reason } =
             request.into_inner();
         let token = Some(token(number)?);
-        // An unfinished upgrade must not keep a lease from being released. So below that level the report
-        // that the holder's program has failed is dropped.
-        let is_failure = failed && self.replica.local().level() >= domain::level::RISK_RULES;
-        let action = Action::Release { key: key(&name)?, holder: parse_holder(&holder)?, token, is_failure };
+        let action =
+            Action::Release { key: key(&name)?, holder: parse_holder(&holder)?, token, is_failure: failed };
         let outcome = self.execute(&id, action).await?;
         if !outcome.granted {
             return Err(not_held(&holder, token, &outcome));

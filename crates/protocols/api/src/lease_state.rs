@@ -21,15 +21,12 @@ use domain::{
 use tonic::Status;
 use wire::v1;
 
-use crate::call::{header, propose_refusable, read_state, require_state_level, reused_request_id};
+use crate::call::{header, propose_refusable, read_state, reused_request_id};
 use crate::faults::RequestErrors;
 use crate::lease::{lease_name, token};
 use crate::limits::{CLAIMED_ORDERS_MAX, LIST_BYTES_MAX, LIST_ROWS_MAX, STATE_WARNING_PERCENT};
 use crate::refusal::{Reason, from_read, from_refusal};
 use crate::write_id::WriteId;
-
-/// Name of these requests in a refusal.
-const STATE: &str = "the state of a lease";
 
 /// Beginning of the keys that hold state files.
 const FILES_PREFIX: &str = "tenure:";
@@ -41,8 +38,6 @@ pub(crate) async fn read(
     request: v1::ReadStateRequest,
 ) -> Result<v1::ReadStateResponse, Status> {
     let lease = lease_name(&request.name)?;
-    require_state_level(replica, STATE).await?;
-
     let reading = replica.read().await.map_err(from_read)?;
     let (header, page) = read_state(replica, &reading, |state, now| page(state, now, &lease, &request));
     Ok(v1::ReadStateResponse { header: Some(header), ..page })
@@ -126,8 +121,6 @@ pub(crate) async fn write(
         None if is_held_back => BotAction::NoteHeldBack { lease: write.lease, token: write.token },
         None => BotAction::WriteState(write),
     };
-    require_state_level(replica, STATE).await?;
-
     let outcome = propose_refusable(replica, id, Action::Bot(Box::new(action))).await?;
     match &outcome.answer {
         Answer::Lease { granted: true, .. } => {

@@ -188,6 +188,6 @@ async fn set_breaker(
     let (reason, request_id) = why.into_wire()?;
     let request = v1::SetBreakerRequest { venue: venue.clone(), forced_open, reason, request_id };
     let response = config.set_breaker(Request::new(request)).await?.into_inner();
-    let switched = SwitchedBreaker::new(venue, forced_open, &response);
+    let switched = SwitchedBreaker::new(venue, &response);
     Ok(Reply::new(response.header, switched))
 }

@@ -131,7 +131,7 @@ record! {
         pub effect: String,
         /// `balance`, `not_listed` or `unreadable`; on a futures account also `position`, `liquidation`,
         /// `adl` or `trades_lost`.
-        pub kind: String = kind_or_balance(kind),
+        pub kind: String,
         pub symbol: Option<String>,
         #[schema(value_type = Option<PositionSide>)]
         pub position_side: Option<&'static str> = PositionSide::word(position_side),
@@ -140,11 +140,6 @@ record! {
         /// The finding, for people.
         pub what: String,
     }
-}
-
-/// Nodes before 0.4.0 name no kind, and find only differences of balances.
-fn kind_or_balance(kind: String) -> String {
-    if kind.is_empty() { "balance".into() } else { kind }
 }
 
 /// Returns the name of a position for people: its symbol, and in hedge mode its side.
@@ -176,7 +171,7 @@ pub struct Report {
     pub account: String,
     pub agrees: bool,
     pub discrepancies: Vec<Discrepancy>,
-    /// When the balances and positions were last compared. Null below feature level 8, as is the next.
+    /// When the balances and positions were last compared.
     pub compared_at: Option<String>,
     /// The exchange's time before which the journal and the exchange's lists have the same rows.
     pub verified_until: Option<String>,
@@ -234,7 +229,7 @@ pub struct Adjust {
     pub from: Option<Source>,
     /// The cost of one unit. Default: the market price, or for restored trades their average price.
     pub price: Option<String>,
-    /// An idempotency key: the same adjustment under it changes nothing again. Needs feature level 8.
+    /// An idempotency key: the same adjustment under it changes nothing again.
     pub key: Option<String>,
     /// Required on a futures account in hedge mode.
     #[schema(value_type = PositionSide)]

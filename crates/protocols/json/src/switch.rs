@@ -298,12 +298,8 @@ impl SwitchedKillSwitch {
     ) -> Self {
         let v1::SetKillSwitchResponse { header: _, changed, mut warning, mass_cancel } = response;
 
-        // A node that is too old for these fields skips them, and reports no mass cancel.
         if (request.cancel || request.cancel_except_stops) && mass_cancel.is_none() {
-            let version = if request.cancel_except_stops { "0.4.0" } else { "0.3.0" };
-            warning = format!(
-                "no order is canceled: that needs version {version} on all nodes, and `tenure upgrade finish`"
-            );
+            warning = "no order is canceled: that needs `tenure upgrade finish`".into();
         }
 
         if request.all_stops && mass_cancel.as_ref().is_some_and(|progress| progress.stops_kept > 0) {
@@ -332,14 +328,8 @@ pub struct SwitchedBreaker {
 }
 
 impl SwitchedBreaker {
-    pub fn new(venue: String, forced_open: bool, response: &v1::SetBreakerResponse) -> Self {
-        // Nodes before 0.3.0 report no state.
-        let state = match response.state() {
-            v1::BreakerState::Unspecified if forced_open => v1::BreakerState::ForcedOpen,
-            v1::BreakerState::Unspecified => v1::BreakerState::Closed,
-            state => state,
-        };
-        Self { venue, state: breaker_word(state), changed: response.changed }
+    pub fn new(venue: String, response: &v1::SetBreakerResponse) -> Self {
+        Self { venue, state: breaker_word(response.state()), changed: response.changed }
     }
 }
 

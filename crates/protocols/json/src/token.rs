@@ -14,7 +14,7 @@ record! {
         pub issued_at: Option<String> = rfc3339(issued_ms),
         /// Null: the token does not expire.
         pub expires_at: Option<String> = optional_time(expires_ms),
-        /// The user who issued it. Null: it was issued without a login, or below feature level 7.
+        /// The user who issued it. Null: it was issued without a login, or the log is too old to know.
         pub issued_by: Option<String> = non_empty(issued_by),
         /// That user has been removed since. Its name can belong to a later user.
         pub issuer_removed: bool,

@@ -48,7 +48,7 @@ words! {
 }
 
 impl PositionSide {
-    /// Returns the side of a position. Nodes before 0.4.0 send none, and have only `BOTH`.
+    /// Returns the side of a position. It is `BOTH` unless the account is in hedge mode.
     pub(crate) fn or_both(number: i32) -> &'static str {
         Self::word(number).unwrap_or("BOTH")
     }

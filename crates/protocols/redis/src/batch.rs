@@ -14,7 +14,7 @@ use access::Verdict;
 use bytes::BytesMut;
 use client_memory::limits::SMALL_BYTES_MAX;
 use client_memory::{Held, Priority, Share};
-use domain::{Action, Answer};
+use domain::Action;
 
 use crate::clients::Client;
 use crate::codec::encode::encode;
@@ -250,7 +250,7 @@ async fn write<G: Group>(requests: VecDeque<Planned>, group: &G, node: &Arc<Node
 
     // Refused locks can reveal a Redlock client, which takes the three nodes for three servers.
     let attempts = Attempts::among(&actions);
-    let results = propose(group, actions).await;
+    let results = group.propose(actions).await;
     attempts.look(&results, group, node);
 
     let mut results = results.into_iter();
@@ -261,37 +261,6 @@ async fn write<G: Group>(requests: VecDeque<Planned>, group: &G, node: &Arc<Node
         };
         executed.add_reply(node, &context, &reply);
     }
-}
-
-/// Proposes the actions of a batch together. The group refuses a whole proposal because of one action that
-/// needs a higher feature level. The other actions are then proposed again alone: a release must always be
-/// possible.
-async fn propose<G: Group>(group: &G, actions: Vec<Action>) -> Vec<Result<Answer, Failure>> {
-    // A second proposal needs a copy of the actions. It is made only if some of them, but not all, can cause
-    // a refusal.
-    let causes = actions.iter().filter(|action| needs_level(action)).count();
-    if causes == 0 || causes == actions.len() {
-        return group.propose(actions).await;
-    }
-
-    // If a later action has run, a retry would come after it, against the order of the pipeline.
-    let mut results = group.propose(actions.clone()).await;
-    if results.iter().any(|result| *result != Err(Failure::LevelTooLow)) {
-        return results;
-    }
-
-    // These actions were refused only because they shared the proposal with a cause.
-    let (indexes, retried): (Vec<_>, Vec<_>) =
-        actions.into_iter().enumerate().filter(|(_, action)| !needs_level(action)).unzip();
-    for (index, result) in indexes.into_iter().zip(group.propose(retried).await) {
-        results[index] = result;
-    }
-    results
-}
-
-/// Whether the cluster's feature level, its log format, can be too old for an action.
-fn needs_level(action: &Action) -> bool {
-    matches!(action, Action::MoveElement { .. })
 }
 
 /// Answers the requests after one quorum round. Stops when the replies reach [`UNREAD_BYTES_SOFT`], and

@@ -9,8 +9,8 @@
 use consensus::limits::BATCH_BYTES_MAX;
 use domain::limits::{
     CHANNEL_BYTES_MAX, ELEMENT_BYTES, KEY_BYTES_MAX, KEYS_MAX, MESSAGE_BYTES_MAX, SCRIPTS_BYTES_MAX,
-    SCRIPTS_MAX, TRANSACTION_ACTIONS_MAX, TRANSACTION_ACTIONS_MAX_BEFORE, TRANSACTION_ANSWER_BYTES_MAX,
-    TRANSACTION_GUARDS_MAX, VALUE_BYTES_MAX,
+    SCRIPTS_MAX, TRANSACTION_ACTIONS_MAX, TRANSACTION_ANSWER_BYTES_MAX, TRANSACTION_GUARDS_MAX,
+    VALUE_BYTES_MAX,
 };
 use domain::{Answer, Refusal};
 
@@ -280,10 +280,6 @@ pub enum Error {
         limits::QUEUE_BYTES_MAX
     )]
     TransactionTooLong,
-    #[error(
-        "ERR more than {TRANSACTION_ACTIONS_MAX_BEFORE} writes in a transaction need a finished upgrade: see `tenure upgrade status`"
-    )]
-    TransactionTooLongBefore,
     /// Nothing was done for certain, so clients may retry it by themselves.
     #[error(
         "TRYAGAIN conflict: other clients kept changing the keys that the command reads; nothing was done"
@@ -465,7 +461,6 @@ impl Error {
                 | Self::RepliesTooLong
                 | Self::AnswersTooLong
                 | Self::TransactionTooLong
-                | Self::TransactionTooLongBefore
                 | Self::ScriptTooLong
                 | Self::TookTooLong
                 | Self::ScriptLimit(_)

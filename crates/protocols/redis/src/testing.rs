@@ -180,8 +180,6 @@ impl Model {
                 };
                 return actions.into_iter().map(run).collect();
             }
-            Some(Failure::LevelTooLow)
-                if !actions.iter().any(|action| matches!(action, Action::MoveElement { .. })) => {}
             Some(failure) => return actions.iter().map(|_| Err(failure)).collect(),
             None => {}
         }

@@ -17,8 +17,8 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use domain::limits::{TRANSACTION_ACTIONS_MAX, TRANSACTION_ACTIONS_MAX_BEFORE, TRANSACTION_GUARDS_MAX};
-use domain::{Action, Answer, Guard, Key, Refusal, Serial, level};
+use domain::limits::{TRANSACTION_ACTIONS_MAX, TRANSACTION_GUARDS_MAX};
+use domain::{Action, Answer, Guard, Key, Refusal, Serial};
 use lua::Engine;
 use parking_lot::Mutex;
 
@@ -387,16 +387,9 @@ async fn propose<G: Group>(
         return Err(Error::ScriptTooLong);
     }
 
-    // Before the feature level for long transactions, the log refuses more actions than this.
-    let is_long = actions.len() > TRANSACTION_ACTIONS_MAX_BEFORE;
     match group.propose(vec![Action::Transaction { guards, actions }]).await.pop() {
         Some(Ok(Answer::All(answers))) => Ok(Some(answers)),
         Some(Ok(Answer::Conflict)) => Ok(None),
-        Some(Ok(Answer::Refused(Refusal::TooLarge)))
-            if is_long && group.read().await?.look(|view| view.state.level()) < level::LONG_TRANSACTIONS =>
-        {
-            Err(Error::TransactionTooLongBefore)
-        }
         // Every other size was checked before.
         Some(Ok(Answer::Refused(Refusal::TooLarge))) => Err(Error::AnswersTooLong),
         Some(Ok(Answer::Refused(refusal))) => Err(Error::refused(command, refusal)),
@@ -571,7 +564,6 @@ mod tests {
         assert_eq!(bench.say(&format!("EXISTS {all}")), r":1100\r\n");
 
         // A transaction with this many writes needs a higher feature level.
-        assert!(expire_all(&mut bench).starts_with("-ERR more than 1024 writes"));
         let audit = Audit {
             wall_ms: 0,
             actor: "a".into(),

@@ -43,6 +43,7 @@ mod systemd;
 mod this_node;
 mod threads;
 mod token_uses;
+mod upgrade;
 mod watchdog;
 
 use std::path::Path;
@@ -125,6 +126,7 @@ async fn serve(config: Config, file: &Path) -> Result<()> {
     let disk = data::open(&config)?;
     let this_run = Run::begin(disk.clone(), host::wall_ms());
     let replica = data::recover(&config, disk.clone(), security.dialer()).await?;
+    upgrade::check_peers(&replica).await?;
     drop(recovering);
     tracing::info!(data = %config.node.data.display(), "this node has recovered");
     let pauses = watchdog::start()?;

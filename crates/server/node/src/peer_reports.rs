@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use consensus::{PeerStatus, Replica};
+use consensus::Replica;
 use diagnosis::repetition::recent_crashes;
 use domain::NodeId;
 use parking_lot::Mutex;
@@ -54,23 +54,17 @@ impl PeerReports {
     }
 
     /// Stores the reports in the answers, and drops those of removed members.
-    fn record(&self, answers: Vec<PeerStatus>, replica: &Replica) {
+    fn record(&self, answers: Vec<v1::StatusResponse>, replica: &Replica) {
         let members = replica.members();
 
         let mut reports = self.reports.lock();
         let mut silent = BTreeSet::from_iter(members.iter().map(|member| member.id));
         for answer in answers {
-            match answer {
-                PeerStatus::Whole(status) => {
-                    let Some(v1::NodeStatus { member: Some(member), crashes_unix_ms, .. }) = status.node
-                    else {
-                        continue;
-                    };
-                    silent.remove(&NodeId(member.id));
-                    reports.insert(member.id, v1::MemberReport { member: Some(member), crashes_unix_ms });
-                }
-                PeerStatus::Older(member, _) => _ = silent.remove(&member.id),
-            }
+            let Some(v1::NodeStatus { member: Some(member), crashes_unix_ms, .. }) = answer.node else {
+                continue;
+            };
+            silent.remove(&NodeId(member.id));
+            reports.insert(member.id, v1::MemberReport { member: Some(member), crashes_unix_ms });
         }
 
         self.silent.replace(silent);

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use crate::limits::ATTEMPTS_MAX;
 
 /// An end is due for each start that it has not followed yet: a node that was cut off can have sent one after
-/// the others' end. A node of 0.4.0 knows only the first two fields.
+/// the others' end.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Delivery {

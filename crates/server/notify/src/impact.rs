@@ -22,7 +22,7 @@ pub(crate) struct Impact {
 }
 
 impl Impact {
-    /// Returns the impact that a start has shown for a subject. A node of 0.4.0 records none.
+    /// Returns the impact that a start has shown for a subject.
     pub(crate) fn shown_by(start: &Start, subject: &str) -> Self {
         Self {
             is_severe: start.problems.first.is_critical,
@@ -105,7 +105,7 @@ fn is_cause(problem: &v1::Problem, verdict: &v1::Verdict, obstacle: &v1::Obstacl
     (is_of_account && obstacle.code == problem.code) || reports(problem, obstacle)
 }
 
-/// Returns the number of the mode that ends a subject of 0.4.0, such as `the mode of all is halted`, or 0.
+/// Returns the number of the mode that ends a subject, such as `the mode of all is halted`, or 0.
 fn mode_number(subject: &str) -> i32 {
     let mode = subject.rsplit_once(' ').and_then(|(_, name)| name.parse::<Mode>().ok());
     mode.map_or(0, |Mode(mode)| mode.into())

@@ -4,8 +4,8 @@
 //! receiver gets its start, the start again for each new *revision*, and its end. A revision that a later
 //! message has replaced is not sent any more.
 //!
-//! Nodes of 0.4.0 read and merge incidents too, and drop the fields that they do not know. So a new field
-//! needs a default, and must lose every merge with that default.
+//! Nodes of the previous release read and merge incidents too, and drop the fields that they do not know. So
+//! a new field needs a default, and must lose every merge with that default.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;

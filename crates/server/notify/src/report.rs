@@ -201,14 +201,18 @@ mod tests {
     use super::*;
     use crate::impact::Halts;
 
-    /// These obstacles are those of a node of 0.5.0, which has only texts.
     const NO_STRATEGY: &str = "no strategy has this account";
     const ANN: &str = "the kill switch of trader:ann is engaged";
 
     /// Returns a diagnosis in which the trader `ann` is stopped on each account. The texts are those of the
     /// obstacles that stop the whole account.
     fn with_accounts(accounts: &[(&str, &[&str])]) -> v1::Diagnosis {
-        let stop = |what: &str| v1::Obstacle { what: what.into(), stops: true, ..Default::default() };
+        let stop = |what: &str| v1::Obstacle {
+            what: what.into(),
+            stops: true,
+            cause_code: if what == NO_STRATEGY { "no_strategy".into() } else { String::new() },
+            ..Default::default()
+        };
 
         let mut view = v1::Diagnosis { leader: Some(1), ..Default::default() };
         for &(account, texts) in accounts {

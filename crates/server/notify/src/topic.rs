@@ -23,9 +23,6 @@ pub(crate) const QUORUM: &str = "quorum";
 pub(crate) const NODE: &str = "node";
 const EXCHANGE: &str = "exchange";
 
-/// Topic of the second incident that a node of 0.4.0 begins when a certificate becomes critical.
-const CERTIFICATE_CRITICAL: &str = "certificate_critical";
-
 /// Subject of the problems beyond [`SUBJECTS_MAX`].
 const OTHER_SUBJECTS: &str = "*";
 
@@ -70,7 +67,7 @@ pub(crate) fn symptoms<'a>(
     for problem in &view.problems {
         let Some((topic, delay)) = rule(&problem.code) else { continue };
         let subject = subject_of(problem, |subject| is_reported(topic, subject));
-        let mut sighting = Sighting {
+        let sighting = Sighting {
             problem,
             topic,
             delay: (!is_consequence(view, problem)).then_some(delay),
@@ -80,13 +77,6 @@ pub(crate) fn symptoms<'a>(
             subject,
         };
 
-        // An upgrade must not end that second incident. It then reports the certificate in place of the
-        // first.
-        let is_critical_certificate = is(problem, Code::CertificateExpiring) && sighting.impact.is_critical();
-        if is_critical_certificate && is_reported(CERTIFICATE_CRITICAL, &sighting.subject) {
-            sightings.push(Sighting { topic: CERTIFICATE_CRITICAL, is_reported: true, ..sighting.clone() });
-            sighting.delay = None;
-        }
         sightings.push(sighting);
     }
 
@@ -124,8 +114,8 @@ fn subject_of(problem: &v1::Problem, is_reported: impl Fn(&str) -> bool) -> Stri
         return problem.subject.clone();
     }
 
-    // The subject of a mode is its text, as nodes of 0.4.0 expect. It keeps the text of its incident's first
-    // mode, so that all modes of one scope are one incident.
+    // The subject of a mode is its text. It keeps the text of its incident's first mode, so that all modes of
+    // one scope are one incident.
     let what = &problem.what;
     let beginning = what.rsplit_once(' ').map_or("", |(beginning, _)| beginning);
     let modes = [TradingMode::ReduceOnly, TradingMode::CancelOnly, TradingMode::Halted];
@@ -209,7 +199,6 @@ fn rule(name: &str) -> Option<(&str, Duration)> {
         | Code::PricesMissing
         | Code::AccountClosed
         | Code::SymbolsClosed
-        | Code::OrdersNotSent
         | Code::StopTooLarge
         | Code::SettingsDiffer
         | Code::FlattenWaiting
@@ -289,7 +278,6 @@ pub(crate) fn is_aftermath(topic: &str, cause: &str) -> bool {
         Code::LeaderNotActive,
         Code::AccountClosed,
         Code::SymbolsClosed,
-        Code::OrdersNotSent,
         Code::OrdersUnresolved,
         Code::EventsInterrupted,
         Code::ComparisonFailed,

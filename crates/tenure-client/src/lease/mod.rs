@@ -110,7 +110,7 @@ impl Client {
             let asking = self.lease_nodes.hedged(Hedge::AnyNode { pause: STAND_BY_RETRY_AFTER }, call);
             lease = match timeout(ACQUIRE_PAUSE_MAX, asking).await {
                 Ok(Ok(answer)) => answer.lease.unwrap_or_default(),
-                // The announcement has failed, for example at a node before 0.4.0, which lists no standbys.
+                // The announcement has failed, for example because the role may not trade.
                 Ok(Err(_)) => return self.wait_to_acquire(held).await,
                 // No node has answered in time.
                 Err(_) => return,

@@ -13,7 +13,7 @@ impl Client {
     /// in a loop for as long as you hold the lease. A guard [with a
     /// watchdog](crate::LeaseOptions::with_watchdog) does that by itself.
     ///
-    /// A failure takes the same 2 s, so the loop needs no pause. Below feature level 7 every report fails.
+    /// A failure takes the same 2 s, so the loop needs no pause.
     pub async fn report_holder(
         &self,
         lease: &LeaseGuard,

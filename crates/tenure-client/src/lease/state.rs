@@ -5,9 +5,6 @@ use bytes::Bytes;
 use crate::failover::Hedge;
 use crate::{Client, Error, LeaseGuard, request_id, v1};
 
-/// Name of these requests in a refusal.
-const STATE: &str = "the state of a lease";
-
 /// The state of leases. To change it together with an order, set [`v1::NewOrder::state`].
 impl Client {
     /// Returns a value of a lease's state. Linearizable.
@@ -40,7 +37,6 @@ impl Client {
 
     /// Returns a page of the values of a lease, sorted by key. Linearizable.
     pub async fn read_state(&self, request: v1::ReadStateRequest) -> Result<v1::ReadStateResponse, Error> {
-        self.require_state_level(STATE).await?;
         let request = &request;
         let call = |node| async move { Self::leases(node).read_state(request.clone()).await };
         self.call_hedged(Hedge::Read, call).await
@@ -71,7 +67,6 @@ impl Client {
         &self,
         mut request: v1::WriteStateRequest,
     ) -> Result<v1::WriteStateResponse, Error> {
-        self.require_state_level(STATE).await?;
         if request.request_id.is_empty() {
             request.request_id = request_id();
         }

@@ -64,14 +64,14 @@ async fn margin_is_not_sent_again() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn level_6_gets_no_expiry() {
+async fn old_node_gets_no_expiry() {
     let (client, [mut node]) = cluster();
     let order = v1::NewOrder { expires_with_position: true, ..Default::default() };
     let submitted = spawn(async move { in_time(client.submit(order)).await });
-    let status = v1::NodeStatus { level: 6, ..Default::default() };
+    let status = v1::NodeStatus { newest_level: 1, ..Default::default() };
     node.expect("Status").await.send(v1::StatusResponse { node: Some(status), ..Default::default() });
 
-    assert_eq!(submitted.await.unwrap().unwrap_err().reason(), Some(Reason::InvalidOrder));
+    assert_eq!(submitted.await.unwrap().unwrap_err().reason(), Some(Reason::Refused));
     assert!(node.is_unasked());
 }
 

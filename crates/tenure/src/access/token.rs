@@ -137,7 +137,7 @@ pub(super) fn is_expired(token: &v1::AccessToken, now_ms: i64) -> bool {
 }
 
 /// Returns a warning that lists the valid tokens of others than `admin` whose issuer is unknown, if there are
-/// any. That holds for all tokens from below feature level 7.
+/// any.
 pub(super) fn unknown_issuers(admin: &str, tokens: &[v1::AccessToken], now_ms: i64) -> Option<String> {
     let mut doubtful = Vec::new();
     for token in tokens {

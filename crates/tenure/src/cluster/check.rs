@@ -158,7 +158,6 @@ fn disk_of(node: &Node) -> (Level, String) {
         return (Level::Warning, format!("the disk of {name} cannot be checked: the node does not answer"));
     };
 
-    // A node before 0.5.0 reports only whether it is low.
     let free = node.disk_free_bytes.map_or_else(|| "its reserve".into(), size);
     let forecast = node.disk_loss_bytes_per_day.zip(node.disk_days_left);
     let forecast = forecast.map(|(loss_bytes_per_day, days_left)| Forecast { loss_bytes_per_day, days_left });

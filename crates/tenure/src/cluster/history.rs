@@ -70,11 +70,7 @@ pub async fn run(client: &Client, since: Duration, format: Format) -> Result<()>
 
     let first_term = response.tenures.first().map(|tenure| tenure.term);
     let reconciled = match first_term {
-        Some(term) => match audits::reconciled(client, term).await {
-            // A node of version 0.1.0 reconciles no accounts.
-            Err(failure) if failure.reason == "UNIMPLEMENTED" => Vec::new(),
-            reconciled => reconciled?,
-        },
+        Some(term) => audits::reconciled(client, term).await?,
         None => Vec::new(),
     };
 

@@ -83,9 +83,6 @@ pub enum Member {
         /// Reason, kept in the audit history.
         #[arg(long)]
         reason: String,
-        /// Accepted for scripts; nothing is asked.
-        #[arg(long, hide = true)]
-        yes: bool,
     },
     /// Remove a member. Its id can never be used again.
     Remove {
@@ -178,8 +175,8 @@ pub async fn member(client: &Client, member: Member, format: Format) -> Result<(
             client.call(|c| async { Client::cluster(c).promote_member(request.clone()).await }).await?;
             print(format, "promoted", id)
         }
-        Member::AcceptFewer { reason: text, yes } => {
-            accept_fewer(client, Why { reason: text, yes }, format).await
+        Member::AcceptFewer { reason: text } => {
+            accept_fewer(client, Why { reason: text, yes: true }, format).await
         }
         Member::Remove { id, why } => {
             let reason =

@@ -12,7 +12,7 @@ use futures_util::future::join_all;
 use tenure_client::Client;
 use tenure_json::notification::NotificationTest;
 use tokio::time::timeout;
-use tonic::{Code, Status};
+use tonic::Status;
 use wire::reason::reason_of;
 use wire::v1;
 
@@ -125,10 +125,6 @@ async fn test_at(
     let answer = timeout(TEST_TIMEOUT, Client::cluster(channel.clone()).test_notifications(request)).await;
     match answer.unwrap_or_else(|_| Err(Status::deadline_exceeded("timeout: no answer"))) {
         Ok(answer) => Ok(answer.into_inner().tests),
-        Err(status) if status.code() == Code::Unimplemented => {
-            let message = format!("{address} runs a version before 0.4.0, which sends no notifications");
-            Err(Failure::new(Exit::Error, "UNIMPLEMENTED", message, "tenure upgrade status"))
-        }
         Err(status) => Err(failure(&address, status)),
     }
 }

@@ -42,7 +42,7 @@ pub async fn run(client: &Client, format: Format) -> Result<()> {
 }
 
 /// Asks every endpoint for its status, then every other member that the answers name. It prefers that to
-/// `Diagnose`: nodes before 0.3.0 lack it, and an operator can reach nodes that do not reach each other.
+/// `Diagnose`: an operator can reach nodes that do not reach each other.
 pub async fn diagnose(client: &Client) -> Result<Diagnosis> {
     let mut survey = Survey::default();
     let mut failures = Vec::new();

@@ -10,13 +10,11 @@ use std::time::Duration;
 
 use anyhow::Result;
 use clap::Subcommand;
-use cli_common::failure::{Exit, Failure};
+use cli_common::failure::Failure;
 use cli_common::hint::for_target;
 use cli_common::output::{Format, Table, or_dash};
-use consensus::{Build, Contact};
-use domain::{FeatureLevel, NodeId};
+use domain::FeatureLevel;
 use tenure_client::Client;
-use tenure_json::diagnosis::{Diagnosis, Node};
 use tenure_json::upgrade::{Finished, Upgrade};
 use wire::v1;
 
@@ -65,11 +63,7 @@ pub async fn run(client: &Client, command: UpgradeCommand, format: Format) -> Re
 
 async fn status(client: &Client) -> Result<Upgrade> {
     let ask = async |channel| Client::cluster(channel).upgrade_status(v1::UpgradeStatusRequest {}).await;
-    match client.call(ask).await.map_err(Failure::from) {
-        Ok(upgrade) => Ok(upgrade.into()),
-        Err(failure) if is_unsupported(&failure) => Ok(from_versions(&diagnose(client).await?)),
-        Err(failure) => Err(failure.into()),
-    }
+    Ok(client.call(ask).await.map_err(Failure::from)?.into())
 }
 
 /// Returns what finishing the upgrade changes for the desk. Only a node of the new version knows it.
@@ -78,40 +72,12 @@ async fn effects(client: &Client) -> Vec<String> {
     statuses.map(|status| status.upgrade_effects).find(|effects| !effects.is_empty()).unwrap_or_default()
 }
 
-/// Whether all endpoints run version 0.1.0, which does not support the calls of this file.
-fn is_unsupported(failure: &Failure) -> bool {
-    failure.reason == "UNIMPLEMENTED"
-}
-
-/// Returns the progress of the upgrade from the versions that the nodes report themselves.
-fn from_versions(cluster: &Diagnosis) -> Upgrade {
-    let member = |node: &Node| {
-        let contact = Contact { name: node.name.clone(), ..Contact::default() };
-        let build = |(version, newest): (&String, u32)| Build {
-            version: version.clone(),
-            newest_level: FeatureLevel(newest),
-        };
-        // A node that does not answer has no known build.
-        let reported = node.version.as_ref().zip(node.newest_level);
-        (contact.member(NodeId(node.id), node.voter), reported.map(build))
-    };
-    let members = cluster.nodes.iter().filter(|node| node.member).map(member).collect();
-    consensus::Upgrade { level: FeatureLevel(cluster.level), members }.into()
-}
-
 async fn finish(client: &Client, why: Why, format: Format) -> Result<()> {
     let question = "Raise the feature level? Older versions cannot open the data of any node after that.";
     let reason = confirmed(client, why, question).await?;
     let request = v1::FinishUpgradeRequest { reason: Some(reason) };
     let ask = async |channel| Client::cluster(channel).finish_upgrade(request.clone()).await;
-    let finished = match client.call(ask).await.map_err(Failure::from) {
-        Ok(answer) => Finished { level: answer.level },
-        Err(failure) if is_unsupported(&failure) => {
-            let message = "the nodes at the endpoints run version 0.1.0, which cannot finish an upgrade";
-            return Err(Failure::new(Exit::Conflict, "REFUSED", message, "tenure upgrade plan").into());
-        }
-        Err(failure) => return Err(failure.into()),
-    };
+    let finished = Finished { level: client.call(ask).await.map_err(Failure::from)?.level };
     Ok(format.one(&finished, |finished| {
         let mut table = Table::default();
         table.row([format!("the cluster has feature level {}", finished.level)]);

@@ -24,7 +24,7 @@ use crate::cluster::{
     safeguard, status, upgrade,
 };
 use crate::slips::Names;
-use crate::trading::desk::{self, Config, DeskCommand};
+use crate::trading::desk::{self, DeskCommand};
 use crate::trading::order::args::Order;
 use crate::trading::venue::VenueCommand;
 use crate::trading::{balance, journal, order, position, reconcile, statement, suspension, switch, venue};
@@ -36,15 +36,14 @@ pub fn run(args: Args, names: &Names) -> Result<()> {
             clap_complete::generate(*shell, &mut Args::command(), "tenure", &mut std::io::stdout());
             return Ok(());
         }
-        Command::Config(Config::Check { file })
-        | Command::Node(Node { command: Some(NodeCommand::Check { file, file_only: true, .. }), .. }) => {
+        Command::Node(Node { command: Some(NodeCommand::Check { file, file_only: true, .. }), .. }) => {
             return node_check::run_file_only(file);
         }
         Command::Node(Node { command: Some(NodeCommand::Check { file, peers: false, .. }), .. }) => {
             return node_check::run(file);
         }
         // Works with endpoints that are wrong or down.
-        Command::Desk(DeskCommand::Schema) | Command::Config(Config::Desk(DeskCommand::Schema)) => {
+        Command::Desk(DeskCommand::Schema) => {
             return desk::schema(args.output);
         }
         Command::Cert(command) if !matches!(command, CertCommand::Reload) => {
@@ -109,8 +108,7 @@ fn needs_cluster(command: &Command) -> bool {
         Command::Venue(
             VenueCommand::Check { config: Some(_), .. } | VenueCommand::CancelAll(_) | VenueCommand::Show(_),
         ) => false,
-        Command::Desk(DeskCommand::Symbols(symbols))
-        | Command::Config(Config::Desk(DeskCommand::Symbols(symbols))) => symbols.config.is_none(),
+        Command::Desk(DeskCommand::Symbols(symbols)) => symbols.config.is_none(),
         _ => true,
     }
 }
@@ -158,7 +156,7 @@ async fn ask_cluster(client: &Client, command: Command, format: Format) -> Resul
             0 => Ok(()),
             level => std::process::exit(level),
         },
-        Command::Desk(command) | Command::Config(Config::Desk(command)) => {
+        Command::Desk(command) => {
             let Err(error) = desk::run(client, command, format).await else { return Ok(()) };
             let failure = Failure::wrap(error).downcast::<Failure>()?;
             Err(explain_skipped_init(client, failure, "tenure init").await.into())
@@ -180,7 +178,6 @@ async fn ask_cluster(client: &Client, command: Command, format: Format) -> Resul
         Command::Bench(bench) => bench::run(client, bench, format).await,
         Command::Dev(_)
         | Command::Node(_)
-        | Command::Config(Config::Check { .. })
         | Command::VenueSim(_)
         | Command::Experiment(_)
         | Command::Redis(_)

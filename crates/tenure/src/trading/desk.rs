@@ -1,5 +1,4 @@
-//! `tenure desk …`: shows and changes the desk's configuration, which is replicated. `tenure config …` is its
-//! older name.
+//! `tenure desk …`: shows and changes the desk's configuration, which is replicated.
 //!
 //! `apply` begins with a dry run. If the file has errors, or the revision has changed since, the command
 //! fails and nothing is applied.
@@ -10,7 +9,7 @@ use anyhow::Result;
 use api::Reason;
 use clap::{Args, Subcommand};
 use cli_common::audit::audit_reason;
-use cli_common::failure::{Exit, Failure};
+use cli_common::failure::Failure;
 use cli_common::output::{self, Format, Table};
 use cli_common::requests::show_desk;
 use local_cluster::{EXAMPLE, example};
@@ -21,7 +20,6 @@ use tenure_json::config::{Applied, Shown};
 use tenure_json::desk::Desk;
 use tenure_json::switch::TradingDay;
 use tonic::Response;
-use wire::reason::{FUTURES_LEVEL, futures_level_too_low};
 use wire::v1;
 
 use super::desk_file::{self, DeskFile};
@@ -47,15 +45,6 @@ pub enum DeskCommand {
         #[arg(long)]
         reason: String,
     },
-}
-
-/// The older names of `tenure desk …` and `tenure node check --file-only`.
-#[derive(Subcommand, Debug)]
-pub enum Config {
-    #[command(flatten)]
-    Desk(DeskCommand),
-    /// Check the text of a node's config file.
-    Check { file: PathBuf },
 }
 
 #[derive(Args, Debug)]
@@ -134,11 +123,7 @@ async fn apply(client: &Client, arguments: Apply, format: Format) -> Result<()> 
         expected: Some(expected),
     };
 
-    // A node of 0.3.0 would skip the settings, and apply an account without them.
-    let mut accounts = request.configuration.iter().flat_map(|desk| &desk.accounts);
-    if let Some(account) = accounts.find(|account| account.futures.is_some()) {
-        require_futures(client, &format!("accounts.{}.position_mode", account.id)).await?;
-    }
+    client.check_version().await?;
 
     // If the stale revision came from the file, the error names its line.
     let outdated = |failure: Failure| match file_revision {
@@ -189,19 +174,6 @@ async fn apply(client: &Client, arguments: Apply, format: Format) -> Result<()> 
         ));
     }
     print(format, &Applied::new(response, false))
-}
-
-/// Refuses a part of a request unless the cluster has the feature level of futures.
-pub(super) async fn require_futures(client: &Client, part: &str) -> Result<(), Failure> {
-    if client.has_level(FUTURES_LEVEL).await? {
-        return Ok(());
-    }
-    Err(Failure::new(
-        Exit::Conflict,
-        Reason::Refused.name(),
-        futures_level_too_low(part),
-        "tenure upgrade status",
-    ))
 }
 
 /// Whether the desk with this revision is the example. Only a node knows the defaults that the example leaves

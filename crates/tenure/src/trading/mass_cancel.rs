@@ -83,7 +83,7 @@ pub(super) async fn follow(
     flattens: bool,
     dust: Dust,
 ) -> (String, Result<(), Failure>) {
-    // A node of an older version engages the switch, and ignores the request to cancel.
+    // A cluster whose upgrade is unfinished can engage the switch without a mass cancel.
     let Some(progress) = progress else {
         let message = "the kill switch cancels no orders";
         let failure = Failure::new(Exit::Conflict, "REFUSED", message, "tenure upgrade status");

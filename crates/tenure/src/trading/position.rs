@@ -6,13 +6,11 @@ use anyhow::Result;
 use clap::{Subcommand, ValueEnum};
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::{Format, Table, or_dash};
-use domain::level;
 use tenure_client::{Client, request_id};
 use tenure_json::account::{Position, position_name};
 use wire::v1;
 
 use super::amounts;
-use super::desk::require_futures;
 use super::order::words::position_sides;
 use crate::args::Why;
 use crate::command::{confirmed, reason, require_reason};
@@ -100,17 +98,6 @@ impl From<Source> for v1::PositionSource {
     }
 }
 
-/// Refuses an idempotency key below its feature level. A node of 0.5.0 would skip it, and so add the quantity
-/// again at a retry.
-async fn require_keys(client: &Client) -> Result<(), Failure> {
-    if client.has_level(level::JOURNAL.0).await? {
-        return Ok(());
-    }
-
-    let message = format!("--key needs feature level {}, and nothing was changed", level::JOURNAL);
-    Err(Failure::new(Exit::Conflict, "REFUSED", message, "tenure upgrade status"))
-}
-
 pub async fn run(client: &Client, command: PositionCommand, format: Format) -> Result<()> {
     let positions = match command {
         PositionCommand::List { account, strategy, symbol } => {
@@ -125,14 +112,7 @@ pub async fn run(client: &Client, command: PositionCommand, format: Format) -> R
             require_reason(&why)?;
 
             let side = position_side.unwrap_or(v1::PositionSide::Both);
-            // A node of 0.3.0 would skip the side, and adjust another position.
-            if side != v1::PositionSide::Both {
-                require_futures(client, "position_side").await?;
-            }
-
-            if key.is_some() {
-                require_keys(client).await?;
-            }
+            client.check_version().await?;
 
             let name = position_name(&symbol, side.as_str_name().trim_start_matches("POSITION_SIDE_"));
             let target = strategy

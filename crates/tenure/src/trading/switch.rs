@@ -264,7 +264,7 @@ pub async fn breaker(client: &Client, command: BreakerCommand, format: Format) -
     let request = v1::SetBreakerRequest { venue, forced_open, reason, request_id: request_id() };
     let response = client.set_breaker(request.clone()).await?;
 
-    let switched = SwitchedBreaker::new(request.venue, forced_open, &response);
+    let switched = SwitchedBreaker::new(request.venue, &response);
     if !forced_open && switched.state != "closed" {
         warn("a reset ends neither a ban nor an outage; `tenure breaker list` shows the cause");
     }

@@ -109,10 +109,6 @@ pub fn with_remedy(failure: Failure) -> Failure {
     match failure.reason.as_str() {
         "UNKNOWN_NAME" => Failure { next: "correct the name, or the node's config file".into(), ..failure },
         "REFUSED" => Failure { next: "tenure venue check".into(), ..failure },
-        "UNIMPLEMENTED" => {
-            let message = "the node runs a version before 0.3.0".into();
-            Failure { message, next: "upgrade it, or pass its config file with --config".into(), ..failure }
-        }
         _ => failure,
     }
 }

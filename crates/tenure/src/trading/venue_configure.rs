@@ -13,7 +13,7 @@ use node::inspector::CHECK_TIMEOUT;
 use serde::Serialize;
 use tenure_client::{CALL_TIMEOUT, Channel, Client, is_unreachable};
 use tokio::time::timeout;
-use tonic::{Code, Status};
+use tonic::Status;
 use wire::v1::{self, SettingResult};
 
 use super::venue::with_remedy;
@@ -127,10 +127,6 @@ fn is_about(change: &v1::SettingChange, settings: &[v1::SettingDifference]) -> b
 }
 
 fn refusal(status: Status) -> Failure {
-    if status.code() == Code::Unimplemented {
-        let message = "the node runs a version before 0.4.0".into();
-        return Failure { message, next: "upgrade it".into(), ..Failure::from_status(status) };
-    }
     with_remedy(Failure::from_status(status))
 }
 

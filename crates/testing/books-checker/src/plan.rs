@@ -63,11 +63,11 @@ impl Fault {
 }
 
 impl Plan {
-    /// Draws a plan. One in five is sabotaged, if the feature level has a verification to repair that.
+    /// Draws a plan. One in five is sabotaged.
     pub fn draw(random: &mut StdRng, level: u32) -> Self {
         let markets = [Market::Spot, Market::Spot, Market::Spot, Market::OneWay, Market::Hedge];
         let market = *markets.choose(random).expect("it is not empty");
-        let is_sabotaged = random.random_ratio(1, 5) && level >= domain::level::JOURNAL.0;
+        let is_sabotaged = random.random_ratio(1, 5);
 
         let mut faults = vec![Fault::LostEvents];
         faults.extend(Fault::WITHOUT_OPERATOR.into_iter().filter(|_| random.random()));

@@ -69,7 +69,7 @@ struct Cost {
 /// Runs the benchmark with this many fills a day, and prints its figures. `heap` is the global allocator.
 pub async fn run(fills: u64, heap: &PeakAlloc) {
     let begun = Instant::now();
-    let mut desk = Desk::open(domain::level::JOURNAL.0).await;
+    let mut desk = Desk::open().await;
     sleep_until(begun + UNTIL_FIRST_WHOLE_DAY).await;
 
     desk.trade_whole_day(fills).await;
@@ -86,18 +86,12 @@ pub async fn run(fills: u64, heap: &PeakAlloc) {
     println!("statement with {LATER_DAYS} such days before it: {last}; {ratio:.2} × the time");
     desk.cluster.nodes.kill(1).await;
 
-    // Level 7 writes the bytes of 0.5.0.
     planted::limits::SETTLED_ORDERS.lower_to(SYMBOLS);
-    let without = history_bytes_of_an_order(domain::level::PROTECTION.0).await;
-    let with = history_bytes_of_an_order(domain::level::JOURNAL.0).await;
-    println!(
-        "history of a filled order: {with:.0} bytes, and {without:.0} without a journal; {:.2} ×",
-        with / without
-    );
+    println!("history of a filled order: {:.0} bytes", history_bytes_of_an_order().await);
 }
 
-async fn history_bytes_of_an_order(level: u32) -> f64 {
-    let mut desk = Desk::open(level).await;
+async fn history_bytes_of_an_order() -> f64 {
+    let mut desk = Desk::open().await;
     desk.trade(WEIGHED_ORDERS, 1).await;
 
     // The newest records are in no file yet.
@@ -115,14 +109,14 @@ async fn history_bytes_of_an_order(level: u32) -> f64 {
 }
 
 impl Desk {
-    async fn open(level: u32) -> Self {
+    async fn open() -> Self {
         let symbols = desk::symbols(Market::Spot, SYMBOLS);
         let exchange = Exchange::start(Market::Spot, &symbols);
         exchange
             .post("/settings", json!({"orders_per_10_seconds": 10_000, "orders_per_day": 10_000_000}))
             .await;
 
-        let cluster = Cluster::found(1, level, &exchange).await;
+        let cluster = Cluster::found(1, domain::FeatureLevel::NEWEST.0, &exchange).await;
         cluster.configure(desk::configuration(Market::Spot, &symbols)).await;
         cluster.until_open().await;
         Self { exchange, cluster, symbols, orders: 0 }

@@ -36,10 +36,14 @@ impl Step {
         }
     }
 
-    /// Decodes the command. Fails unless this build would encode it in the same bytes.
+    /// Decodes the command. Fails unless this build would encode it in the same bytes, after the two that
+    /// name its format.
     pub(crate) fn decode(&self) -> Result<(Position, Command)> {
         let payload = wire::decode_payload(&self.entry)?;
-        ensure!(wire::encode_payload(&payload) == self.entry, "the entry has other bytes: {payload:?}");
+        ensure!(
+            wire::encode_payload(&payload)[2..] == self.entry[2..],
+            "the entry has other bytes: {payload:?}"
+        );
 
         let (stamp, command) = match payload {
             Payload::Batch { stamp, mut commands } if commands.len() == 1 => {

@@ -8,7 +8,7 @@
 
 use std::process::ExitCode;
 
-use domain::{FeatureLevel, level};
+use domain::FeatureLevel;
 use mimalloc::MiMalloc;
 use simulation::plan::{Futures, Plan};
 use simulation::run;
@@ -26,9 +26,15 @@ fn main() -> ExitCode {
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let (protection_level, arguments) = match &arguments[..] {
         ["--protection", "--level", level, rest @ ..] => match level.parse() {
-            Ok(level) if (level::FUTURES.0..=FeatureLevel::NEWEST.0).contains(&level) => (Some(level), rest),
+            Ok(level) if (FeatureLevel::OLDEST_SERVED.0..=FeatureLevel::NEWEST.0).contains(&level) => {
+                (Some(level), rest)
+            }
             _ => {
-                eprintln!("--level {level} must be from {} to {}", level::FUTURES, FeatureLevel::NEWEST);
+                eprintln!(
+                    "--level {level} must be from {} to {}",
+                    FeatureLevel::OLDEST_SERVED,
+                    FeatureLevel::NEWEST
+                );
                 return ExitCode::from(2);
             }
         },

@@ -426,7 +426,7 @@ mod tests {
             "test --quick lease",
             "soak stalls --minutes 1440",
             "sim --seeds 5 --from 7",
-            "sim --books --seeds 5 --level 7",
+            "sim --books --seeds 5 --level 8",
             "sim --planted",
             "sim --planted ack-before-sync",
             "risk",

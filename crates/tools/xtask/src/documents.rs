@@ -10,17 +10,14 @@ use crate::run::{repository_files, root};
 /// Maximum number of words that are written by hand below `docs`. A longer manual is not read.
 const MANUAL_WORDS_MAX: usize = 45_000;
 
-/// The places in the manual that messages, metrics, config files and units of released builds name. Those of
+/// The places in the manual that messages, metrics, config files and units of the last release name. Those of
 /// alerts are checked with their rules.
 const RELEASED_LINKS: &str = "\
-    access.md#the-role-backup ansible.md backups.md console.md containers.md direct-bot.md drills.md \
-    exchange-port.md exchanges.md#api-keys exchanges.md#routes-to-the-exchange experiments.md \
-    going-live.md#leave-again install.md#data-on-a-disk-of-its-own lease-exec.md logs-and-traces.md monitoring.md \
-    notifications.md operations.md#a-disk-is-full operations.md#memory-is-low positions.md#restored-orders \
-    problems.md#can-an-account-trade protection.md#a-renamed-strategy reasons.md reconciliation.md \
-    redis-compatibility.md#commands redis.md#redlock redis.md#refused-writes safeguards.md \
-    service-levels.md#stops-of-trading settings.md setup-folder.md#the-folder-is-lost simulated-exchange.md tls.md \
-    trading.md upgrading.md";
+    backups.md exchange-port.md exchanges.md#api-keys exchanges.md#routes-to-the-exchange experiments.md \
+    going-live.md#leave-again install.md#data-on-a-disk-of-its-own monitoring.md operations.md#a-disk-is-full \
+    operations.md#memory-is-low problems.md#can-an-account-trade protection.md#a-renamed-strategy reasons.md \
+    reconciliation.md redis-compatibility.md#commands redis.md#redlock redis.md#refused-writes settings.md \
+    simulated-exchange.md trading.md upgrading.md";
 
 const PROSE_COLUMNS_MAX: usize = 100;
 
@@ -34,7 +31,7 @@ const GENERATED: &str = "*This page is generated";
 pub(crate) fn check_manual() -> Result<Vec<String>> {
     let mut findings = Vec::new();
     for link in RELEASED_LINKS.split(' ').filter(|link| !leads_somewhere(&root().join("docs"), link)) {
-        findings.push(format!("released builds name docs/{link}; keep it, or add it to reference/moved.rs"));
+        findings.push(format!("the last release names docs/{link}; keep it"));
     }
 
     let files = repository_files()?;

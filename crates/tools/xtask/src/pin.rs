@@ -19,26 +19,15 @@ const RECORDINGS: &str = "TENURE_RECORDINGS";
 /// Modules of the tests of `domain` whose golden scripts apply commands.
 const SCRIPTS: [&str; 2] = ["scripts::", "desk_log::"];
 
-/// Desks of the risk checker, at each feature level that they have, and the seeds of each.
-const RISK_DESKS: [&str; 7] = [
-    "--market spot --level 5",
-    "--market spot --level 6",
-    "--market spot --level 7",
-    "--market spot --level 8",
-    "--market futures --level 6",
-    "--market futures --level 7",
-    "--market futures --level 8",
-];
+/// Desks of the risk checker, and the seeds of each.
+const RISK_DESKS: [&str; 2] = ["--market spot", "--market futures"];
 const RISK_SEEDS: u64 = 6;
 
 /// Runs of the simulation. They are few, because each has thousands of commands. Those of protection
 /// have both kinds of desk, stand-in stops, and sales by hand.
-const SIMULATION_RUNS: [&str; 15] = [
+const SIMULATION_RUNS: [&str; 12] = [
     "--seed 1",
     "--seed 2",
-    "--protection --level 6 --seed 1",
-    "--protection --level 6 --seed 2",
-    "--protection --level 7 --seed 1",
     "--protection --seed 1",
     "--protection --seed 2",
     "--protection --seed 6",
@@ -86,7 +75,7 @@ fn record_scripts() -> Result<PathBuf> {
 fn record_runs(checker: &str, runs: impl Iterator<Item = String>) -> Result<PathBuf> {
     let directory = empty_directory(checker)?;
     for arguments in runs {
-        // The verdict does not matter: the rules of an older level do harm, and must stay all the same.
+        // The verdict does not matter: released rules must stay, even those that do harm.
         let mut run = Command::new(Profile::Dev.directory().join(checker));
         run.args(arguments.split(' ')).env(RECORDINGS, &directory).output()?;
 

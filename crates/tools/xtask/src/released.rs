@@ -15,8 +15,8 @@ use crate::runner::Environment;
 const COMMIT: &str = "59dd6c19";
 
 /// Programs for the Rust clients of the releases, beside the last release's own example.
-const DESK_PROGRAM: &str = "tests/fixtures/clients/0.4.0/desk.rs";
-const STANDBY_PROGRAM: &str = "tests/fixtures/clients/0.5.0/standby.rs";
+const DESK_PROGRAM: &str = "tests/fixtures/clients/0.6.0/desk.rs";
+const STANDBY_PROGRAM: &str = "tests/fixtures/clients/0.6.0/standby.rs";
 const HALT_PROGRAM: &str = "tests/fixtures/clients/0.6.0/halt.rs";
 
 /// Builds the program `tenure` of the release, and returns its path.

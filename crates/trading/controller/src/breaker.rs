@@ -14,7 +14,6 @@
 //! `Throttled` follows a rate limit or a firewall's refusal, `Banned` a ban of the address, and `Open` a
 //! series of failures. `HalfOpen` lets a few *trial* orders pass.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use consensus::{ProposeError, Replica};
@@ -22,7 +21,7 @@ use domain::limits::NOTE_TEXT_BYTES_MAX;
 use domain::trading::breaker::venue_failures::{Call, VenueCallResult, VenueFailures};
 use domain::trading::command::{TradingAction, TradingAnswer};
 use domain::trading::{Breaker, BreakerTransition, Phase};
-use domain::{Action, Answer, Audit, LogTime, Outcome, Serial, VenueId, level};
+use domain::{Action, Answer, Audit, LogTime, Outcome, Serial, VenueId};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
@@ -67,23 +66,14 @@ impl Controller {
     /// Counts the result of a call for the health of its account and its exchange.
     pub(crate) fn record_health(&self, handle: &AccountHandle, call: Call, signal: Signal) {
         let exchange = handle.exchange();
-        let feature_level = self.0.replica.local().level();
 
         // A signal has no text. The adapter has passed the exchange's message to `observe` already.
         let cause = exchange.breaker.last_cause();
         handle.observe(signal, &cause);
         if call == Call::Order {
             handle.end_order_probe(signal);
-        }
-        if call == Call::Order && feature_level >= level::TRADING_HALTS {
             handle.count_late_order(signal);
         }
-
-        // A refused key blocks only its account. A log without blocks has only the breaker, which stops all
-        // accounts, so there it counts once every key is refused.
-        let is_refused = |handle: &Arc<AccountHandle>| handle.faults.lock().key.is_some();
-        let has_no_key_left =
-            feature_level < level::BLOCKS && self.accounts_at(exchange).iter().all(is_refused);
 
         let result = match signal {
             // `None` says nothing about the exchange. The others are pauses, which the adapter has passed to
@@ -98,10 +88,10 @@ impl Controller {
                 }
                 VenueCallResult::Failed
             }
-            Signal::Unauthorized if has_no_key_left => VenueCallResult::Unauthorized,
             // An overloaded exchange still takes cancels and reducing orders, which an open breaker would
             // hold back.
             Signal::Overloaded => VenueCallResult::Answered,
+            // A refused key blocks only its account.
             Signal::Healthy | Signal::ClockWrong | Signal::OrderCount(_) | Signal::Unauthorized => {
                 VenueCallResult::Answered
             }

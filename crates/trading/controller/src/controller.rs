@@ -20,7 +20,7 @@ use domain::trading::account::AccountMode;
 use domain::trading::command::TradingAction;
 use domain::trading::venue::Market;
 use domain::trading::{BlockCause, TradingBlock};
-use domain::{AccountId, Audit, VenueId, level};
+use domain::{AccountId, Audit, VenueId};
 use futures_util::future::{join, join3, join4};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
@@ -240,6 +240,12 @@ impl Controller {
 
     /// Does the leader's work in each term in which this node leads. Never returns.
     async fn run(self) {
+        // Below a served level the log takes no report of an exchange. A level never falls.
+        let mut applied = self.0.replica.watch();
+        while !self.0.replica.local().level().is_served() {
+            applied.changed().await;
+        }
+
         loop {
             let term = self.wait_for_leadership().await;
             tracing::info!(term, accounts = self.accounts().len(), "taking over the accounts");
@@ -318,11 +324,6 @@ impl Controller {
     /// that block already.
     fn unserved_blocks(&self, term: u64) -> Vec<TradingAction> {
         let state = self.0.replica.local();
-        // The log can hold blocks only from this feature level on.
-        if state.level() < level::BLOCKS {
-            return Vec::new();
-        }
-
         let trading = state.trading();
         let mut actions = Vec::new();
         for account in trading.configuration.accounts().filter(|account| account.mode == AccountMode::Gateway)
@@ -378,12 +379,7 @@ impl Controller {
     /// Returns whether the cluster sends cancels for an account: a gateway account, or one that has left the
     /// desk with open orders.
     pub(crate) fn cancels_for(&self, handle: &AccountHandle) -> bool {
-        // From this feature level on, a kill switch still cancels the orders of a removed account.
-        let is_removed = {
-            let state = self.0.replica.local();
-            state.level() >= level::RISK_RULES
-                && state.trading().configuration.account(&handle.account).is_none()
-        };
+        let is_removed = self.0.replica.local().trading().configuration.account(&handle.account).is_none();
         is_removed || self.sends_for(handle)
     }
 

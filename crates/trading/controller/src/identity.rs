@@ -1,13 +1,11 @@
 //! Decides whether an API key belongs to the account that the log knows under a name.
 //!
-//! The log binds each name to the account's *number* at its exchange. For futures, version 0.4.0 read a
-//! *former number*, which independent accounts can share. A logged former number stays valid until the leader
-//! replaces it. That waits for feature level 7, because a node of 0.4.0 would take the new number for that of
-//! another account.
+//! The log binds each name to the account's *number* at its exchange. For futures, an old log can have a
+//! *former number*, which independent accounts can share. It stays valid until the leader replaces it.
 //!
 //! Two names must never trade one account, whichever of its numbers the log has.
 
-use domain::{AccountId, AccountNumber, level};
+use domain::{AccountId, AccountNumber};
 use venue::{Exchange, ReadError, Signal};
 
 use crate::account::AccountHandle;
@@ -61,11 +59,7 @@ impl Controller {
         number: &AccountNumber,
         former: AccountNumber,
     ) -> Result<Identity, ReadError> {
-        // Below level 7 a node of 0.4.0 can lead, and opens the account only under its former number.
-        let Some(other) = self.name_with(handle, &former) else {
-            let has_only_new_nodes = self.0.replica.local().level() >= level::RENUMBERING;
-            return Ok(Identity::New(if has_only_new_nodes { number.clone() } else { former }));
-        };
+        let Some(other) = self.name_with(handle, &former) else { return Ok(Identity::New(number.clone())) };
 
         // Another name has this former number. Only its key shows whether it is the same account. The error
         // of that key says nothing about this one, and so has no signal.

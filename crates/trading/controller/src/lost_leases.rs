@@ -70,8 +70,7 @@ impl LostLeases {
                 continue;
             }
 
-            // Below feature level 6 the log has no timer, and the loss counts from the round that first sees
-            // it.
+            // A loss without a timer in the log counts from the round that first sees it.
             let timer = state.trading().lease_losses.get(&strategy.id);
             let is_lost = match timer {
                 Some(timer) => timer.grant.is_none(),

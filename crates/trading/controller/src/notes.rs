@@ -14,7 +14,7 @@ use domain::trading::day_loss;
 use domain::trading::flatten::{Residual, ResidualKind};
 use domain::trading::venue::Venue;
 use domain::trading::{BlockCause, Holder};
-use domain::{AccountId, VenueKind, level};
+use domain::{AccountId, VenueKind};
 use venue::UnreadableRow;
 
 use crate::account::AccountHandle;
@@ -54,13 +54,12 @@ pub enum NoteKind {
     Overloaded,
     FlattenWaits,
     FlattenIncomplete,
-    NotSent,
     AssetsDiffer,
     RulesDiffer,
 }
 
 impl NoteKind {
-    pub const ALL: [Self; 18] = [
+    pub const ALL: [Self; 17] = [
         Self::UnknownVenueKind,
         Self::LossLimit,
         Self::RestoredOrders,
@@ -76,7 +75,6 @@ impl NoteKind {
         Self::Overloaded,
         Self::FlattenWaits,
         Self::FlattenIncomplete,
-        Self::NotSent,
         Self::AssetsDiffer,
         Self::RulesDiffer,
     ];
@@ -104,7 +102,6 @@ impl NoteKind {
             Self::Overloaded => "exchange_overloaded",
             Self::FlattenWaits => "flatten_waiting",
             Self::FlattenIncomplete => "flatten_incomplete",
-            Self::NotSent => "orders_not_sent",
             Self::AssetsDiffer => "assets_differ",
             Self::RulesDiffer => "rules_differ",
         }
@@ -175,7 +172,6 @@ impl Controller {
     fn account_warnings(&self, handle: &AccountHandle) -> Vec<Note> {
         let account = &handle.account;
         let faults = handle.faults.lock().clone();
-        let log_records_blocks = self.0.replica.local().level() >= level::BLOCKS;
         let warning = |kind: NoteKind, what| Note {
             account: Some(account.clone()),
             subject: account.to_string(),
@@ -228,16 +224,6 @@ impl Controller {
                 }
                 notes.push(note);
             }
-        }
-
-        // The status shows a trading block from the log. Below the feature level that records blocks, only
-        // this note shows it.
-        if let Some(block) = handle.block_after(None)
-            && !log_records_blocks
-            && self.sends_for(handle)
-        {
-            let what = format!("orders of account {account} are not sent: {block}");
-            notes.push(warning(NoteKind::NotSent, what));
         }
         notes
     }

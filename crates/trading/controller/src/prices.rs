@@ -116,8 +116,7 @@ impl Controller {
     fn price_tolerances(&self, exchange: &SharedExchange) -> Tolerances {
         let venue = &exchange.venue;
         let state = self.0.replica.local();
-        if state.level() < level::MARKET_PRICES {
-            // Nodes of older versions could not read the prices.
+        if !state.level().is_served() {
             return Tolerances::new();
         }
 
@@ -163,15 +162,8 @@ impl Controller {
         let (mut prices, within_tolerance): (BTreeMap<_, _>, BTreeMap<_, _>) =
             by_symbol.into_iter().partition(is_lacking);
 
-        // Older feature levels have only the command for one price. Without a price that has moved, this
-        // returns no action.
-        if prices.is_empty() || state.level() < level::PROTECTION {
-            let record = |(symbol, price)| TradingAction::RecordPrice {
-                venue: venue.clone(),
-                symbol,
-                price: MarketPrice { price, venue_ms },
-            };
-            return prices.into_iter().map(|price| Action::Trading(Box::new(record(price)))).collect();
+        if prices.is_empty() {
+            return Vec::new();
         }
 
         // One leg of a hedge can move by less than its tolerance, and still make up for the loss of the
@@ -192,21 +184,15 @@ impl Controller {
 pub(crate) fn fee_symbols(state: &State, venue: &VenueId) -> BTreeSet<Symbol> {
     let trading = state.trading();
     let mut symbols = trading.fee_symbols(venue);
-    symbols.retain(|symbol| match trading.configuration.instrument(venue, symbol) {
-        Some(_) => state.level() >= level::RISK_RULES,
-        None => state.level() >= level::WHOLE_LOSSES,
+    symbols.retain(|symbol| {
+        state.level() >= level::WHOLE_LOSSES || trading.configuration.instrument(venue, symbol).is_some()
     });
     symbols
 }
 
-/// Returns the symbols in which an account of this venue has a position or a finding; none at a feature level
-/// that does not value positions.
+/// Returns the symbols in which an account of this venue has a position or a finding.
 pub(crate) fn symbols_with_positions(state: &State, venue: &VenueId) -> BTreeSet<Symbol> {
     let mut symbols = BTreeSet::new();
-    if state.level() < level::POSITIONS {
-        return symbols;
-    }
-
     let trading = state.trading();
     for position in trading.counters.positions.keys() {
         if trading.configuration.account(&position.account).is_some_and(|account| account.venue == *venue) {

@@ -62,7 +62,7 @@ use domain::trading::command::TradingAction;
 use domain::trading::futures::books::FuturesEntry;
 use domain::trading::venue::Market;
 use domain::trading::{Configuration, LedgerEntry, TradingBlock};
-use domain::{FeatureLevel, Serial, State};
+use domain::{Serial, State};
 use parking_lot::{Mutex, RwLockReadGuard};
 use tokio::time::{Instant, sleep, timeout};
 use venue::queries::Read;
@@ -203,10 +203,6 @@ impl Reconciler<'_> {
 
     fn configuration(&self) -> Arc<Configuration> {
         self.state().trading().configuration.clone()
-    }
-
-    fn has_level(&self, level: FeatureLevel) -> bool {
-        self.state().level() >= level
     }
 
     /// Fails if the circuit breaker holds queries back, or if this leader has not measured the exchange's

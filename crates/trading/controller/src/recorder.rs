@@ -10,7 +10,7 @@ use domain::orders::command::{OrderAction, OrderAnswer};
 use domain::orders::reason::Reason;
 use domain::orders::report::{Fact, Report, VenueStatus};
 use domain::trading::command::{TradingAction, TradingAnswer};
-use domain::{Action, Answer, Outcome, State, level};
+use domain::{Action, Answer, Outcome, State};
 use tokio::time::{sleep, timeout};
 
 use crate::controller::Controller;
@@ -106,12 +106,8 @@ impl Controller {
         let mut new_reports = Vec::new();
         while remaining.len() > 0 {
             let state = self.0.replica.local();
-            for mut report in remaining.by_ref().take(REPORTS_PER_LOCK_MAX) {
-                report.fit_to(state.level());
-                if adds_facts(&state, &report) {
-                    new_reports.push(report);
-                }
-            }
+            let some = remaining.by_ref().take(REPORTS_PER_LOCK_MAX);
+            new_reports.extend(some.filter(|report| adds_facts(&state, report)));
         }
         new_reports
     }
@@ -129,8 +125,7 @@ impl Controller {
         }
 
         let state = self.0.replica.local();
-        let order =
-            books::find_reported(state.desk(), report).filter(|_| state.level() >= level::PROTECTION)?;
+        let order = books::find_reported(state.desk(), report)?;
         Some(Action::Trading(Box::new(TradingAction::CountRejection(order.id))))
     }
 

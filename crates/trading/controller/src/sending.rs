@@ -19,7 +19,7 @@ use domain::orders::order::{Order, Sender};
 use domain::orders::report::{CancelOutcome, Fact, Report, ReportSource, Text};
 use domain::orders::table::Row;
 use domain::trading::breaker::venue_failures::Call;
-use domain::{Serial, State, level};
+use domain::{Serial, State};
 use futures_util::FutureExt;
 use observe::{Span, SpanKind, Trace};
 use tokio::time::{Instant, timeout};
@@ -182,8 +182,7 @@ impl Controller {
             Outcome::Accepted(reports) => return self.record_without_duplicates(reports).await,
             Outcome::NotSent(reason) => {
                 tracing::warn!(order = %order.id, reason = reason.0, "an authorised order was not sent");
-                let log_keeps_reason = self.0.replica.local().level() >= level::RESOLUTIONS;
-                if log_keeps_reason { Fact::Withheld(Text::new(&reason.0)) } else { Fact::NotSent }
+                Fact::Withheld(Text::new(&reason.0))
             }
             // An event has shown the order, so the refusal is that of a copy, which a server on the route has
             // sent.

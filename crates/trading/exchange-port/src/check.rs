@@ -3,7 +3,7 @@
 //! The exchange is not asked. So an order that passes can still be refused there, for example for its
 //! balance.
 
-use tenure_client::{Client, ORDER_OPTIONS_LEVEL, v1};
+use tenure_client::{Client, v1};
 use tokio::time::sleep;
 
 use crate::cluster::Deadline;
@@ -17,8 +17,6 @@ use crate::{Port, name, now_ms};
 impl Port {
     /// Returns the refusal that an order would get now, if there is one.
     pub(crate) async fn test_order(&self, placement: &Placement) -> Result<(), Refusal> {
-        self.require_level("order/test", ORDER_OPTIONS_LEVEL, placement.deadline).await?;
-
         // The key is not recorded. Its own id keeps it apart from that of an order which the bot places at
         // the same time.
         let key = name::key(now_ms(), &random_order_id());

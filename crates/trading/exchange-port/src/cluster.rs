@@ -198,12 +198,12 @@ impl Port {
         matches!(order.status(), OrderStatus::Open | OrderStatus::PartiallyFilled)
     }
 
-    /// Returns whether the cluster has a feature level. An older node would ignore the fields of that level,
-    /// and place another order than the bot has asked for. Retries until the retry deadline.
-    pub(crate) async fn has_level(&self, level: u32, deadline: Deadline) -> Result<bool, Refusal> {
+    /// Fails if the nodes could place another order than the bot has asked for. Retries until the retry
+    /// deadline.
+    pub(crate) async fn check_version(&self, deadline: Deadline) -> Result<(), Refusal> {
         let ask = async {
             loop {
-                match self.client.has_level(level).await {
+                match self.client.check_version().await {
                     Err(error) if !error.is_permanent() => sleep(RECONCILIATION_PAUSE).await,
                     answer => return answer.map_err(Refusal::from),
                 }
@@ -211,21 +211,6 @@ impl Port {
         };
         let answer = timeout_at(deadline.retry_deadline, ask).await;
         answer.unwrap_or_else(|_| Err(Refusal::temporary("NO_QUORUM", "the cluster does not answer")))
-    }
-
-    /// Refuses a parameter or a route by its name, unless the cluster has the feature level that it needs.
-    pub(crate) async fn require_level(
-        &self,
-        name: &str,
-        level: u32,
-        deadline: Deadline,
-    ) -> Result<(), Refusal> {
-        if self.has_level(level, deadline).await? {
-            return Ok(());
-        }
-        Err(Refusal::unsupported(format_args!(
-            "{name} needs feature level {level}; upgrade all nodes, and run `tenure upgrade finish`"
-        )))
     }
 
     /// Reads an order into the view, and its other leg if it has one.

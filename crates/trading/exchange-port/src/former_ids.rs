@@ -13,7 +13,6 @@
 
 use std::sync::Arc;
 
-use tenure_client::PROTECTION_LEVEL;
 use tenure_client::v1::get_order_request::Which;
 use tenure_client::v1::{self, OrderType};
 use tokio::time::{sleep, timeout_at};
@@ -35,11 +34,6 @@ impl Port {
     /// Reads the strategy's adopted and resized orders of one symbol or of all into the view, which lacks
     /// those that have closed before the port started.
     pub(crate) async fn read_adopted(&self, symbol: Option<&str>, deadline: Deadline) -> Result<(), Refusal> {
-        // An older node would skip the filter, and list all orders.
-        if !self.has_level(PROTECTION_LEVEL, deadline).await? {
-            return Ok(());
-        }
-
         let request = v1::ListOrdersRequest {
             symbol: symbol.unwrap_or_default().to_owned(),
             adopted: true,

@@ -434,9 +434,7 @@ impl Port {
         placement: &Placement,
         key: String,
     ) -> Result<v1::NewOrder, Refusal> {
-        if let Some((name, level)) = placement.needed_level() {
-            self.require_level(name, level, placement.deadline).await?;
-        }
+        self.check_version(placement.deadline).await?;
 
         let terms = &placement.order.terms;
         let settings = &self.settings;

@@ -2,8 +2,7 @@
 
 use std::iter::once;
 
-use tenure_client::v1::{self, SelfTradePrevention};
-use tenure_client::{FUTURES_ORDERS_LEVEL, ORDER_OPTIONS_LEVEL};
+use tenure_client::v1::{self};
 
 use crate::cluster::Deadline;
 use crate::name::{self, Name};
@@ -61,28 +60,6 @@ impl Placement {
             Kind::Order | Kind::Replacement(_) => {}
         }
         names
-    }
-
-    /// Returns the highest feature level that a part of the request needs, after Binance's name of that part.
-    /// `None` if every cluster takes the request.
-    pub(crate) fn needed_level(&self) -> Option<(&'static str, u32)> {
-        let terms = &self.order.terms;
-        let is_trailing = terms.trailing_delta_bps.is_some();
-        let has_self_trade_mode = terms.self_trade_prevention != SelfTradePrevention::Unspecified;
-
-        // The highest level comes first.
-        let parts = [
-            ("TRAILING_STOP_MARKET", FUTURES_ORDERS_LEVEL, is_trailing && matches!(self.kind, Kind::Stop)),
-            ("priceProtect", FUTURES_ORDERS_LEVEL, terms.price_protect),
-            ("GTE_GTC", FUTURES_ORDERS_LEVEL, terms.expires_with_position),
-            ("GTD", FUTURES_ORDERS_LEVEL, terms.expires_at_ms.is_some()),
-            ("an order list (OCO)", ORDER_OPTIONS_LEVEL, matches!(self.kind, Kind::List { .. })),
-            ("trailingDelta", ORDER_OPTIONS_LEVEL, is_trailing),
-            ("selfTradePreventionMode", ORDER_OPTIONS_LEVEL, has_self_trade_mode),
-            ("strategyId", ORDER_OPTIONS_LEVEL, terms.strategy_id.is_some()),
-            ("strategyType", ORDER_OPTIONS_LEVEL, terms.strategy_type.is_some()),
-        ];
-        parts.into_iter().find_map(|(name, level, is_set)| is_set.then_some((name, level)))
     }
 
     /// Returns the id of the order that it replaces, if it is a replacement.

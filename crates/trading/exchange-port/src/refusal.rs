@@ -38,7 +38,7 @@ const TEMPORARY_REASONS: [Reason; 6] = [
     Reason::OrderState,
 ];
 
-/// Limits that waiting satisfies, each with the beginning of its message at a node of 0.3.0.
+/// Limits that waiting satisfies, each with the beginning of its message.
 const TEMPORARY_LIMITS: [(&str, &str); 2] =
     [("message_rate", "rate limit: message_rate of "), ("duplicate_window_ms", "duplicate order: ")];
 
@@ -249,7 +249,7 @@ fn is_temporary(denial: &Denial) -> bool {
         return TEMPORARY_REASONS.iter().any(|reason| reason.name() == denial.reason);
     }
 
-    // All limits share one code. A node of 0.3.0 names the limit only in its message.
+    // All limits share one code. A denial without a limit names it in its message.
     TEMPORARY_LIMITS.iter().any(|(limit, old_message)| match denial.limit.as_str() {
         "" => denial.message.starts_with(old_message),
         named => named == *limit,
@@ -259,7 +259,7 @@ fn is_temporary(denial: &Denial) -> bool {
 /// Returns the error that Binance has for an unknown symbol, or for an order that breaks a rule of its
 /// symbol; `None` for any other reason. `broken_rule` has the market's error for a field.
 fn as_at_binance(denial: &Denial, broken_rule: fn(&str, &Denial) -> Option<Refusal>) -> Option<Refusal> {
-    // A node of 0.3.0 names the field only at the beginning of its message.
+    // A refusal from before the log names the field only at the beginning of its message.
     let field = match denial.field.as_str() {
         "" => denial.message.trim_start_matches("unknown ").split([' ', ':']).next()?,
         named => named,
@@ -298,7 +298,7 @@ pub(crate) fn shortened(text: &str) -> String {
 mod tests {
     use super::*;
 
-    /// Returns the code for the reasons of a node of 0.3.0, which have only a code and a message.
+    /// Returns the code for reasons that have only a code and a message.
     fn code(reasons: &[(&str, &str)]) -> i64 {
         let denials: Vec<Denial> = reasons.iter().map(|(reason, message)| denial(reason, message)).collect();
         of_spot(&denials).code

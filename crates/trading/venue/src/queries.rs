@@ -33,7 +33,7 @@ pub trait Queries: Send + Sync + 'static {
     /// Returns the number, the balances and the positions of the account that the API key belongs to.
     fn holdings(&self) -> Read<'_, Holdings>;
 
-    /// Returns the number by which version 0.4.0 knew the key's account, whose [`Holdings`] have `number`.
+    /// Returns the number by which an old log can know the key's account, whose [`Holdings`] have `number`.
     /// Other accounts can have the same. `None` if that version read the same number as this one.
     fn former_number<'a>(&'a self, number: &'a AccountNumber) -> Read<'a, Option<AccountNumber>>;
 

@@ -51,7 +51,7 @@ const CLOSED: [&str; 5] = ["filled", "canceled", "expired", "rejected", "never-s
 
 /// Commands whose output is recorded.
 const QUESTIONS: [&str; 17] = [
-    "config show",
+    "desk show",
     "kill-switch show",
     "mode show",
     "breaker list",

@@ -5,7 +5,7 @@ Users and their rights: who may use which leases and accounts.
 
 Users can be prepared while rights are not enforced. Each node then counts the requests that it would refuse. A client logs in
 with its TLS certificate, with an access token in the metadata `authorization: Bearer TOKEN`, or in Redis with user and
-password. Needs feature level 4. Since 0.2.0.
+password.
 """
 
 import builtins
@@ -42,13 +42,9 @@ class _UserRoleEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._EnumT
     USER_ROLE_ADMIN: _UserRole.ValueType  # 4
     """Also changes the desk, the members, the users and the feature level. Has all leases and accounts."""
     USER_ROLE_BACKUP: _UserRole.ValueType  # 5
-    """Only makes backups and restore drills, and reports them. Has the lease `tenure-drill` and no account, whatever its scope.
-    Needs feature level 7. Since 0.5.0.
-    """
+    """Only makes backups and restore drills, and reports them. Has the lease `tenure-drill` and no account, whatever its scope."""
     USER_ROLE_CLIENT: _UserRole.ValueType  # 6
-    """Reads and writes all keys and leases but those of the desk. Has no account, whatever its scope. Needs feature level 8.
-    Since 0.6.0.
-    """
+    """Reads and writes all keys and leases but those of the desk. Has no account, whatever its scope."""
 
 class UserRole(_UserRole, metaclass=_UserRoleEnumTypeWrapper):
     """The role of a user. From viewer to admin, each one includes those before it."""
@@ -63,13 +59,9 @@ USER_ROLE_OPERATOR: UserRole.ValueType  # 3
 USER_ROLE_ADMIN: UserRole.ValueType  # 4
 """Also changes the desk, the members, the users and the feature level. Has all leases and accounts."""
 USER_ROLE_BACKUP: UserRole.ValueType  # 5
-"""Only makes backups and restore drills, and reports them. Has the lease `tenure-drill` and no account, whatever its scope.
-Needs feature level 7. Since 0.5.0.
-"""
+"""Only makes backups and restore drills, and reports them. Has the lease `tenure-drill` and no account, whatever its scope."""
 USER_ROLE_CLIENT: UserRole.ValueType  # 6
-"""Reads and writes all keys and leases but those of the desk. Has no account, whatever its scope. Needs feature level 8.
-Since 0.6.0.
-"""
+"""Reads and writes all keys and leases but those of the desk. Has no account, whatever its scope."""
 global___UserRole = UserRole
 
 @typing.final
@@ -350,7 +342,7 @@ class RemoveUserResponse(google.protobuf.message.Message):
     @property
     def issued_tokens(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___AccessToken]:
         """The valid tokens that the user has issued for other users, sorted by id. They work until they are revoked. The reply to a
-        repeated request also has those of earlier users of this name. Since 0.5.0.
+        repeated request also has those of earlier users of this name.
         """
 
     def __init__(
@@ -459,9 +451,9 @@ class AccessToken(google.protobuf.message.Message):
     expires_ms: builtins.int
     """Unset: the token does not expire."""
     issued_by: builtins.str
-    """The user who issued the token. Empty if it was issued without a login, or below feature level 7. Since 0.5.0."""
+    """The user who issued the token. Empty if it was issued without a login, or the log is too old to know."""
     issuer_removed: builtins.bool
-    """That user has been removed since. Its name can belong to a later user. Since 0.5.0."""
+    """That user has been removed since. Its name can belong to a later user."""
     def __init__(
         self,
         *,

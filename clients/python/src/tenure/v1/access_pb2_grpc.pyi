@@ -5,7 +5,7 @@ Users and their rights: who may use which leases and accounts.
 
 Users can be prepared while rights are not enforced. Each node then counts the requests that it would refuse. A client logs in
 with its TLS certificate, with an access token in the metadata `authorization: Bearer TOKEN`, or in Redis with user and
-password. Needs feature level 4. Since 0.2.0.
+password.
 """
 
 import abc

@@ -98,8 +98,8 @@ class AccountServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def AcknowledgeLostStop(self, request, context):
-        """Accepts that a position has lost its stop, which ends that problem. Fails with NOT_FOUND if it has no such problem. Needs a reason
-        and feature level 7. Since 0.5.0.
+        """Accepts that a position has lost its stop, which ends that problem. Fails with NOT_FOUND if it has no such problem. Needs
+        a reason.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -128,21 +128,21 @@ class AccountServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def Overview(self, request, context):
-        """Returns today's profit, the exposure and the use of limits of each account and strategy, and the strategies' bots. Since 0.4.0.
+        """Returns today's profit, the exposure and the use of limits of each account and strategy, and the strategies' bots.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Series(self, request, context):
-        """Returns profit, exposure and order latency over up to 24 hours, from this node's samples. Needs no quorum. Since 0.4.0.
+        """Returns profit, exposure and order latency over up to 24 hours, from this node's samples. Needs no quorum.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Journal(self, request, context):
-        """Returns a page of the journal, by the exchange's time. Needs feature level 8, as do the next three. Since 0.6.0.
+        """Returns a page of the journal, by the exchange's time.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -273,15 +273,15 @@ class NodeStatus(google.protobuf.message.Message):
     """Free disk space is below the configured reserve."""
     uptime_ms: builtins.int
     level: builtins.int
-    """The feature level of the cluster, as this node has applied it. 0: a node of 0.1.0, which has level 3."""
+    """The feature level of the cluster, as this node has applied it."""
     newest_level: builtins.int
-    """The newest feature level that this node can read. 0: a node of 0.1.0, which can read level 3."""
+    """The newest feature level that this node can read."""
     fault: builtins.str
-    """The fault in the state or the data of the node. Empty: none. Since 0.2.0."""
+    """The fault in the state or the data of the node. Empty: none."""
     data_lost: builtins.bool
-    """The data directory is empty, although a running cluster lists this node as a member. Since 0.3.0."""
+    """The data directory is empty, although a running cluster lists this node as a member."""
     disk_stall_ms: builtins.int
-    """Set while the disk hangs: the time for which the log writer has finished no write. This and the rest since 0.4.0."""
+    """Set while the disk hangs: the time for which the log writer has finished no write."""
     commit_pause_ms: builtins.int
     """Set while the node applies no log entries: the time since the last one."""
     slow_commit_ms: builtins.int
@@ -291,13 +291,11 @@ class NodeStatus(google.protobuf.message.Message):
     lacks_voters: builtins.bool
     """The cluster has lost its third voter, and no operator has accepted that."""
     leads_last: builtins.bool
-    """The node leads only while no other can. Since 0.7.0."""
+    """The node leads only while no other can."""
     @property
     def member(self) -> global___Member: ...
     @property
-    def memory(self) -> global___StateMemory:
-        """This and the rest since 0.5.0."""
-
+    def memory(self) -> global___StateMemory: ...
     @property
     def crashes_unix_ms(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.int]:
         """The starts that followed its recent crashes, oldest first, in milliseconds since 1970. A clean stop empties the list, and
@@ -308,7 +306,7 @@ class NodeStatus(google.protobuf.message.Message):
     def disk(self) -> global___DiskSpace: ...
     @property
     def strategies_without_room(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
-        """The strategies that have used up their part of the reserve while memory or disk space is short. Since 0.7.0."""
+        """The strategies that have used up their part of the reserve while memory or disk space is short."""
 
     def __init__(
         self,
@@ -408,7 +406,7 @@ class StateMemory(google.protobuf.message.Message):
     """The voter with the least memory, and its limit."""
     smallest_limit_bytes: builtins.int
     import_room_bytes: builtins.int
-    """The room beyond the capacity that is left for an operator's import of state. Since 0.6.0."""
+    """The room beyond the capacity that is left for an operator's import of state."""
     def __init__(
         self,
         *,
@@ -489,78 +487,78 @@ class StatusResponse(google.protobuf.message.Message):
     @property
     def accounts(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___GatewayAccount]:
         """The gateway accounts, and direct ones that await reconciliation or are watched and have unresolved orders, as this node has
-        applied the log. Since 0.2.0.
+        applied the log.
         """
 
     @property
     def breakers(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___StandingBreaker]:
-        """The circuit breakers that are not closed, as this node has applied the log. Since 0.2.0."""
+        """The circuit breakers that are not closed, as this node has applied the log."""
 
     @property
     def kill_switches(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[tenure.v1.common_pb2.Switch]:
-        """The engaged kill switches and the modes other than normal, as this node has applied the log. Since 0.2.0."""
+        """The engaged kill switches and the modes other than normal, as this node has applied the log."""
 
     @property
     def modes(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[tenure.v1.common_pb2.Switch]: ...
     @property
     def exchange_clocks(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___ExchangeClock]:
-        """The clocks of the exchanges that this node has asked for their time. Since 0.2.0."""
+        """The clocks of the exchanges that this node has asked for their time."""
 
     @property
     def key_faults(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___KeyFault]:
-        """The accounts that this node could not trade on if it led. Since 0.2.0."""
+        """The accounts that this node could not trade on if it led."""
 
     @property
     def ways(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Way]:
-        """The ways of this node to the exchanges. Since 0.3.0."""
+        """The ways of this node to the exchanges."""
 
     @property
     def notes(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___TradingNote]:
-        """Only from the leader: its observations about accounts and exchanges that stop no trading. Since 0.3.0."""
+        """Only from the leader: its observations about accounts and exchanges that stop no trading."""
 
     @property
     def findings(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[tenure.v1.common_pb2.Finding]:
-        """The findings of all accounts, as this node has applied the log. Since 0.3.0."""
+        """The findings of all accounts, as this node has applied the log."""
 
     @property
     def up(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.int]:
-        """Only from the leader: the members that have durably acknowledged an entry in the last 3 s. Since 0.2.0."""
+        """Only from the leader: the members that have durably acknowledged an entry in the last 3 s."""
 
     @property
     def clocks(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___MemberClock]:
-        """Only from the leader: the wall clocks of the other members. Since 0.2.0."""
+        """Only from the leader: the wall clocks of the other members."""
 
     @property
     def certificates(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Certificate]:
-        """The TLS certificates that this node uses: its own, and those of the authorities. Since 0.2.0."""
+        """The TLS certificates that this node uses: its own, and those of the authorities."""
 
     @property
     def optional_tls(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
-        """The listeners beyond loopback that also serve clients without TLS. Since 0.2.0."""
+        """The listeners beyond loopback that also serve clients without TLS."""
 
     @property
     def latent_faults(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___LatentFault]:
-        """The results of this node's checks of itself, which it repeats every 10 s. Since 0.3.0."""
+        """The results of this node's checks of itself, which it repeats every 10 s."""
 
     @property
     def risk_notes(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___TradingNote]:
-        """The observations about positions and limits, which every node reads from its state. Since 0.4.0."""
+        """The observations about positions and limits, which every node reads from its state."""
 
     @property
     def upgrade_effects(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
-        """The changes that the next feature level brings for this desk. Empty once the upgrade is finished. Since 0.4.0."""
+        """The changes that the next feature level brings for this desk. Empty once the upgrade is finished."""
 
     @property
     def verdicts(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Verdict]:
-        """The verdict of each account by this node's state alone. That of a Diagnosis also knows the other nodes. Since 0.4.0."""
+        """The verdict of each account by this node's state alone. That of a Diagnosis also knows the other nodes."""
 
     @property
     def node_notes(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___TradingNote]:
-        """The observations about this node's own clients, such as refused writes. Since 0.4.0."""
+        """The observations about this node's own clients, such as refused writes."""
 
     @property
     def peer_reports(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___MemberReport]:
-        """The last reports of the other members to this node. This and the rest since 0.5.0."""
+        """The last reports of the other members to this node."""
 
     @property
     def short_outages(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___ExchangeFailures]:
@@ -573,9 +571,7 @@ class StatusResponse(google.protobuf.message.Message):
     @property
     def safeguards(self) -> tenure.v1.reliability_pb2.SafeguardRecords: ...
     @property
-    def passwords(self) -> global___PasswordChecksums:
-        """Since 0.6.0."""
-
+    def passwords(self) -> global___PasswordChecksums: ...
     @property
     def revoked_tokens(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
         """The access tokens that a restore to this node leaves out, each as ID@ISSUED_MS."""
@@ -752,7 +748,7 @@ class Obstacle(google.protobuf.message.Message):
     """The cause and the operator's next step, for people."""
     next: builtins.str
     cause_code: builtins.str
-    """`no_strategy` if the account has none. Empty otherwise. This and the rest since 0.6.0."""
+    """`no_strategy` if the account has none. Empty otherwise."""
     subject: builtins.str
     """The scope of a switch, the venue of a circuit breaker, empty for the order store, and otherwise the account. A Problem with
     the same code and subject reports this obstacle.
@@ -888,10 +884,10 @@ class Way(google.protobuf.message.Message):
     tls: builtins.bool
     """Whether connections to the address use TLS."""
     slow_round_trip_ms: builtins.int
-    """Set while the node leads although its way is slow. Since 0.4.0."""
+    """Set while the node leads although its way is slow."""
     @property
     def throttled_strategies(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
-        """The strategies whose reads the node has refused within the last minute, for lack of request weight. Since 0.6.0."""
+        """The strategies whose reads the node has refused within the last minute, for lack of request weight."""
 
     def __init__(
         self,
@@ -994,11 +990,11 @@ class GatewayAccount(google.protobuf.message.Message):
     """The number of orders whose state at the exchange is unknown. 1000 means 1000 or more."""
     @property
     def closure(self) -> global___Closure:
-        """Why the whole account takes no orders. Unset during an ordinary take-over. Since 0.3.0."""
+        """Why the whole account takes no orders. Unset during an ordinary take-over."""
 
     @property
     def closed_symbols(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___ClosedSymbols]:
-        """The symbols that take no new orders, grouped by their closure. Since 0.3.0."""
+        """The symbols that take no new orders, grouped by their closure."""
 
     def __init__(
         self,
@@ -1078,9 +1074,9 @@ class TradingNote(google.protobuf.message.Message):
     code: builtins.str
     """The kind of observation. docs/problems.md lists the codes."""
     account: builtins.str
-    """The account, if it is about the connection of one to its exchange. Since 0.4.0."""
+    """The account, if it is about the connection of one to its exchange."""
     subject: builtins.str
-    """As in Problem. Since 0.4.0."""
+    """As in Problem."""
     def __init__(
         self,
         *,
@@ -1193,7 +1189,7 @@ class Diagnosis(google.protobuf.message.Message):
 
     @property
     def verdicts(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Verdict]:
-        """Whether each account of the desk can trade. Empty while only nodes before 0.4.0 answer."""
+        """Whether each account of the desk can trade."""
 
     def __init__(
         self,
@@ -1249,13 +1245,13 @@ class Problem(google.protobuf.message.Message):
     next: builtins.str
     """The operator's next step."""
     caused_by: builtins.str
-    """The code of the problem from which this one follows. Since 0.4.0."""
+    """The code of the problem from which this one follows."""
     subject: builtins.str
     """Tells problems with one code apart while their texts change: the name of a node, venue, account, strategy or scope. Can be
-    empty. Since 0.4.0.
+    empty.
     """
     mode: tenure.v1.common_pb2.TradingMode.ValueType
-    """The mode of a problem `mode_restricted`. Since 0.6.0."""
+    """The mode of a problem `mode_restricted`."""
     def __init__(
         self,
         *,
@@ -1314,7 +1310,7 @@ class DiagnosedNode(google.protobuf.message.Message):
     def member(self) -> global___Member: ...
     @property
     def status(self) -> global___NodeStatus:
-        """Unset, as `lag`, if the node does not answer, or runs a version before 0.3.0."""
+        """Unset, as `lag`, if the node does not answer."""
 
     @property
     def exchange_clocks(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___ExchangeClock]:
@@ -1376,9 +1372,9 @@ class InitRequest(google.protobuf.message.Message):
     TOKENS_ABOVE_FIELD_NUMBER: builtins.int
     OPEN_FIELD_NUMBER: builtins.int
     tokens_above: builtins.int
-    """Makes all fencing tokens greater than this one: the greatest token of a lost cluster that this one replaces. Since 0.2.0."""
+    """Makes all fencing tokens greater than this one: the greatest token of a lost cluster that this one replaces."""
     open: builtins.bool
-    """Creates no admin, as for `tenure dev --tls`. The cluster then has the problem permissions_off. Since 0.7.0."""
+    """Creates no admin, as for `tenure dev --tls`. The cluster then has the problem permissions_off."""
     @property
     def members(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Member]:
         """All founding members, with ids 1 to N: the same list whichever node takes the call, and that node must be among them."""
@@ -1404,7 +1400,7 @@ class InitResponse(google.protobuf.message.Message):
     ADMIN_TOKEN_FIELD_NUMBER: builtins.int
     admin_token: builtins.str
     """The access token of the user `admin`, which no other answer has. Set if the node has TLS, a listener beyond loopback or a live
-    venue, and no access.first_admins. Since 0.7.0.
+    venue, and no access.first_admins.
     """
     @property
     def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...

@@ -142,7 +142,7 @@ class ClusterServiceServicer(object):
 
     def Diagnose(self, request, context):
         """Asks all members for their status, and returns the state of the cluster with its problems. Works without a quorum, and takes
-        at most 2 s. Since 0.3.0.
+        at most 2 s.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -184,14 +184,14 @@ class ClusterServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def AcceptFewerVoters(self, request, context):
-        """Accepts that the cluster has fewer than three voters, which ends the problem too_few_voters. Needs a reason. Since 0.4.0.
+        """Accepts that the cluster has fewer than three voters, which ends the problem too_few_voters. Needs a reason.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def UpdateMember(self, request, context):
-        """Changes the addresses or the name of a member. It must be running at a new peer address. Since 0.2.0.
+        """Changes the addresses or the name of a member. It must be running at a new peer address.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -220,7 +220,7 @@ class ClusterServiceServicer(object):
 
     def Availability(self, request, context):
         """Returns the availability of leases and of trading in a period, with each outage and stop. Works without a
-        quorum, after waiting 2 s for one. Since 0.3.0.
+        quorum, after waiting 2 s for one.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -228,14 +228,14 @@ class ClusterServiceServicer(object):
 
     def RecordJob(self, request, context):
         """Records a finished backup or drill at the node's wall time. A drill also goes into the audit history, with the action
-        "drill failover" or "drill restore" and the subject "passed" or "failed". Needs feature level 5. Since 0.3.0.
+        "drill failover" or "drill restore" and the subject "passed" or "failed".
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def UpgradeStatus(self, request, context):
-        """Returns the version that each member runs, and the next step of an upgrade. Since 0.2.0.
+        """Returns the version that each member runs, and the next step of an upgrade.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -243,30 +243,28 @@ class ClusterServiceServicer(object):
 
     def FinishUpgrade(self, request, context):
         """Finishes an upgrade: raises the feature level to the newest that all members can read. Older versions cannot open their data
-        after that. Since 0.2.0.
+        after that.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def ReloadCertificates(self, request, context):
-        """Loads this node's TLS certificates from their files at once, instead of within 10 s. Since 0.2.0.
+        """Loads this node's TLS certificates from their files at once, instead of within 10 s.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def TestNotifications(self, request, context):
-        """Sends a test message from this node to its receivers of notifications. Works without a quorum, and takes at most 45 s. Since
-        0.4.0.
+        """Sends a test message from this node to its receivers of notifications. Works without a quorum, and takes at most 45 s.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def SetSilence(self, request, context):
-        """Mutes the notifications about a code or a node for some time, or ends that. Refused beyond 20 silences. Needs feature
-        level 7. This and the next two since 0.5.0.
+        """Mutes the notifications about a code or a node for some time, or ends that. Refused beyond 20 silences.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -280,7 +278,7 @@ class ClusterServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def AcceptAbsence(self, request, context):
-        """Accepts that a safeguard is missing, which ends its problems until it is there again. Needs a reason, and feature level 7.
+        """Accepts that a safeguard is missing, which ends its problems until it is there again. Needs a reason.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

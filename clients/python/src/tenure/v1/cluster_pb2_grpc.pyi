@@ -39,7 +39,7 @@ class ClusterServiceStub:
         tenure.v1.cluster_pb2.DiagnoseResponse,
     ]
     """Asks all members for their status, and returns the state of the cluster with its problems. Works without a quorum, and takes
-    at most 2 s. Since 0.3.0.
+    at most 2 s.
     """
 
     Init: grpc.UnaryUnaryMultiCallable[
@@ -76,13 +76,13 @@ class ClusterServiceStub:
         tenure.v1.cluster_pb2.AcceptFewerVotersRequest,
         tenure.v1.cluster_pb2.AcceptFewerVotersResponse,
     ]
-    """Accepts that the cluster has fewer than three voters, which ends the problem too_few_voters. Needs a reason. Since 0.4.0."""
+    """Accepts that the cluster has fewer than three voters, which ends the problem too_few_voters. Needs a reason."""
 
     UpdateMember: grpc.UnaryUnaryMultiCallable[
         tenure.v1.cluster_pb2.UpdateMemberRequest,
         tenure.v1.cluster_pb2.UpdateMemberResponse,
     ]
-    """Changes the addresses or the name of a member. It must be running at a new peer address. Since 0.2.0."""
+    """Changes the addresses or the name of a member. It must be running at a new peer address."""
 
     TransferLeader: grpc.UnaryUnaryMultiCallable[
         tenure.v1.cluster_pb2.TransferLeaderRequest,
@@ -107,7 +107,7 @@ class ClusterServiceStub:
         tenure.v1.reliability_pb2.AvailabilityResponse,
     ]
     """Returns the availability of leases and of trading in a period, with each outage and stop. Works without a
-    quorum, after waiting 2 s for one. Since 0.3.0.
+    quorum, after waiting 2 s for one.
     """
 
     RecordJob: grpc.UnaryUnaryMultiCallable[
@@ -115,44 +115,40 @@ class ClusterServiceStub:
         tenure.v1.cluster_pb2.RecordJobResponse,
     ]
     """Records a finished backup or drill at the node's wall time. A drill also goes into the audit history, with the action
-    "drill failover" or "drill restore" and the subject "passed" or "failed". Needs feature level 5. Since 0.3.0.
+    "drill failover" or "drill restore" and the subject "passed" or "failed".
     """
 
     UpgradeStatus: grpc.UnaryUnaryMultiCallable[
         tenure.v1.cluster_pb2.UpgradeStatusRequest,
         tenure.v1.cluster_pb2.UpgradeStatusResponse,
     ]
-    """Returns the version that each member runs, and the next step of an upgrade. Since 0.2.0."""
+    """Returns the version that each member runs, and the next step of an upgrade."""
 
     FinishUpgrade: grpc.UnaryUnaryMultiCallable[
         tenure.v1.cluster_pb2.FinishUpgradeRequest,
         tenure.v1.cluster_pb2.FinishUpgradeResponse,
     ]
     """Finishes an upgrade: raises the feature level to the newest that all members can read. Older versions cannot open their data
-    after that. Since 0.2.0.
+    after that.
     """
 
     ReloadCertificates: grpc.UnaryUnaryMultiCallable[
         tenure.v1.cluster_pb2.ReloadCertificatesRequest,
         tenure.v1.cluster_pb2.ReloadCertificatesResponse,
     ]
-    """Loads this node's TLS certificates from their files at once, instead of within 10 s. Since 0.2.0."""
+    """Loads this node's TLS certificates from their files at once, instead of within 10 s."""
 
     TestNotifications: grpc.UnaryUnaryMultiCallable[
         tenure.v1.cluster_pb2.TestNotificationsRequest,
         tenure.v1.cluster_pb2.TestNotificationsResponse,
     ]
-    """Sends a test message from this node to its receivers of notifications. Works without a quorum, and takes at most 45 s. Since
-    0.4.0.
-    """
+    """Sends a test message from this node to its receivers of notifications. Works without a quorum, and takes at most 45 s."""
 
     SetSilence: grpc.UnaryUnaryMultiCallable[
         tenure.v1.cluster_pb2.SetSilenceRequest,
         tenure.v1.cluster_pb2.SetSilenceResponse,
     ]
-    """Mutes the notifications about a code or a node for some time, or ends that. Refused beyond 20 silences. Needs feature
-    level 7. This and the next two since 0.5.0.
-    """
+    """Mutes the notifications about a code or a node for some time, or ends that. Refused beyond 20 silences."""
 
     ListSilences: grpc.UnaryUnaryMultiCallable[
         tenure.v1.cluster_pb2.ListSilencesRequest,
@@ -164,7 +160,7 @@ class ClusterServiceStub:
         tenure.v1.cluster_pb2.AcceptAbsenceRequest,
         tenure.v1.cluster_pb2.AcceptAbsenceResponse,
     ]
-    """Accepts that a safeguard is missing, which ends its problems until it is there again. Needs a reason, and feature level 7."""
+    """Accepts that a safeguard is missing, which ends its problems until it is there again. Needs a reason."""
 
     Watch: grpc.UnaryStreamMultiCallable[
         tenure.v1.cluster_pb2.ClusterServiceWatchRequest,
@@ -188,7 +184,7 @@ class ClusterServiceAsyncStub:
         tenure.v1.cluster_pb2.DiagnoseResponse,
     ]
     """Asks all members for their status, and returns the state of the cluster with its problems. Works without a quorum, and takes
-    at most 2 s. Since 0.3.0.
+    at most 2 s.
     """
 
     Init: grpc.aio.UnaryUnaryMultiCallable[
@@ -225,13 +221,13 @@ class ClusterServiceAsyncStub:
         tenure.v1.cluster_pb2.AcceptFewerVotersRequest,
         tenure.v1.cluster_pb2.AcceptFewerVotersResponse,
     ]
-    """Accepts that the cluster has fewer than three voters, which ends the problem too_few_voters. Needs a reason. Since 0.4.0."""
+    """Accepts that the cluster has fewer than three voters, which ends the problem too_few_voters. Needs a reason."""
 
     UpdateMember: grpc.aio.UnaryUnaryMultiCallable[
         tenure.v1.cluster_pb2.UpdateMemberRequest,
         tenure.v1.cluster_pb2.UpdateMemberResponse,
     ]
-    """Changes the addresses or the name of a member. It must be running at a new peer address. Since 0.2.0."""
+    """Changes the addresses or the name of a member. It must be running at a new peer address."""
 
     TransferLeader: grpc.aio.UnaryUnaryMultiCallable[
         tenure.v1.cluster_pb2.TransferLeaderRequest,
@@ -256,7 +252,7 @@ class ClusterServiceAsyncStub:
         tenure.v1.reliability_pb2.AvailabilityResponse,
     ]
     """Returns the availability of leases and of trading in a period, with each outage and stop. Works without a
-    quorum, after waiting 2 s for one. Since 0.3.0.
+    quorum, after waiting 2 s for one.
     """
 
     RecordJob: grpc.aio.UnaryUnaryMultiCallable[
@@ -264,44 +260,40 @@ class ClusterServiceAsyncStub:
         tenure.v1.cluster_pb2.RecordJobResponse,
     ]
     """Records a finished backup or drill at the node's wall time. A drill also goes into the audit history, with the action
-    "drill failover" or "drill restore" and the subject "passed" or "failed". Needs feature level 5. Since 0.3.0.
+    "drill failover" or "drill restore" and the subject "passed" or "failed".
     """
 
     UpgradeStatus: grpc.aio.UnaryUnaryMultiCallable[
         tenure.v1.cluster_pb2.UpgradeStatusRequest,
         tenure.v1.cluster_pb2.UpgradeStatusResponse,
     ]
-    """Returns the version that each member runs, and the next step of an upgrade. Since 0.2.0."""
+    """Returns the version that each member runs, and the next step of an upgrade."""
 
     FinishUpgrade: grpc.aio.UnaryUnaryMultiCallable[
         tenure.v1.cluster_pb2.FinishUpgradeRequest,
         tenure.v1.cluster_pb2.FinishUpgradeResponse,
     ]
     """Finishes an upgrade: raises the feature level to the newest that all members can read. Older versions cannot open their data
-    after that. Since 0.2.0.
+    after that.
     """
 
     ReloadCertificates: grpc.aio.UnaryUnaryMultiCallable[
         tenure.v1.cluster_pb2.ReloadCertificatesRequest,
         tenure.v1.cluster_pb2.ReloadCertificatesResponse,
     ]
-    """Loads this node's TLS certificates from their files at once, instead of within 10 s. Since 0.2.0."""
+    """Loads this node's TLS certificates from their files at once, instead of within 10 s."""
 
     TestNotifications: grpc.aio.UnaryUnaryMultiCallable[
         tenure.v1.cluster_pb2.TestNotificationsRequest,
         tenure.v1.cluster_pb2.TestNotificationsResponse,
     ]
-    """Sends a test message from this node to its receivers of notifications. Works without a quorum, and takes at most 45 s. Since
-    0.4.0.
-    """
+    """Sends a test message from this node to its receivers of notifications. Works without a quorum, and takes at most 45 s."""
 
     SetSilence: grpc.aio.UnaryUnaryMultiCallable[
         tenure.v1.cluster_pb2.SetSilenceRequest,
         tenure.v1.cluster_pb2.SetSilenceResponse,
     ]
-    """Mutes the notifications about a code or a node for some time, or ends that. Refused beyond 20 silences. Needs feature
-    level 7. This and the next two since 0.5.0.
-    """
+    """Mutes the notifications about a code or a node for some time, or ends that. Refused beyond 20 silences."""
 
     ListSilences: grpc.aio.UnaryUnaryMultiCallable[
         tenure.v1.cluster_pb2.ListSilencesRequest,
@@ -313,7 +305,7 @@ class ClusterServiceAsyncStub:
         tenure.v1.cluster_pb2.AcceptAbsenceRequest,
         tenure.v1.cluster_pb2.AcceptAbsenceResponse,
     ]
-    """Accepts that a safeguard is missing, which ends its problems until it is there again. Needs a reason, and feature level 7."""
+    """Accepts that a safeguard is missing, which ends its problems until it is there again. Needs a reason."""
 
     Watch: grpc.aio.UnaryStreamMultiCallable[
         tenure.v1.cluster_pb2.ClusterServiceWatchRequest,
@@ -341,7 +333,7 @@ class ClusterServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.cluster_pb2.DiagnoseResponse, collections.abc.Awaitable[tenure.v1.cluster_pb2.DiagnoseResponse]]:
         """Asks all members for their status, and returns the state of the cluster with its problems. Works without a quorum, and takes
-        at most 2 s. Since 0.3.0.
+        at most 2 s.
         """
 
     @abc.abstractmethod
@@ -390,7 +382,7 @@ class ClusterServiceServicer(metaclass=abc.ABCMeta):
         request: tenure.v1.cluster_pb2.AcceptFewerVotersRequest,
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.cluster_pb2.AcceptFewerVotersResponse, collections.abc.Awaitable[tenure.v1.cluster_pb2.AcceptFewerVotersResponse]]:
-        """Accepts that the cluster has fewer than three voters, which ends the problem too_few_voters. Needs a reason. Since 0.4.0."""
+        """Accepts that the cluster has fewer than three voters, which ends the problem too_few_voters. Needs a reason."""
 
     @abc.abstractmethod
     def UpdateMember(
@@ -398,7 +390,7 @@ class ClusterServiceServicer(metaclass=abc.ABCMeta):
         request: tenure.v1.cluster_pb2.UpdateMemberRequest,
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.cluster_pb2.UpdateMemberResponse, collections.abc.Awaitable[tenure.v1.cluster_pb2.UpdateMemberResponse]]:
-        """Changes the addresses or the name of a member. It must be running at a new peer address. Since 0.2.0."""
+        """Changes the addresses or the name of a member. It must be running at a new peer address."""
 
     @abc.abstractmethod
     def TransferLeader(
@@ -431,7 +423,7 @@ class ClusterServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.reliability_pb2.AvailabilityResponse, collections.abc.Awaitable[tenure.v1.reliability_pb2.AvailabilityResponse]]:
         """Returns the availability of leases and of trading in a period, with each outage and stop. Works without a
-        quorum, after waiting 2 s for one. Since 0.3.0.
+        quorum, after waiting 2 s for one.
         """
 
     @abc.abstractmethod
@@ -441,7 +433,7 @@ class ClusterServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.cluster_pb2.RecordJobResponse, collections.abc.Awaitable[tenure.v1.cluster_pb2.RecordJobResponse]]:
         """Records a finished backup or drill at the node's wall time. A drill also goes into the audit history, with the action
-        "drill failover" or "drill restore" and the subject "passed" or "failed". Needs feature level 5. Since 0.3.0.
+        "drill failover" or "drill restore" and the subject "passed" or "failed".
         """
 
     @abc.abstractmethod
@@ -450,7 +442,7 @@ class ClusterServiceServicer(metaclass=abc.ABCMeta):
         request: tenure.v1.cluster_pb2.UpgradeStatusRequest,
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.cluster_pb2.UpgradeStatusResponse, collections.abc.Awaitable[tenure.v1.cluster_pb2.UpgradeStatusResponse]]:
-        """Returns the version that each member runs, and the next step of an upgrade. Since 0.2.0."""
+        """Returns the version that each member runs, and the next step of an upgrade."""
 
     @abc.abstractmethod
     def FinishUpgrade(
@@ -459,7 +451,7 @@ class ClusterServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.cluster_pb2.FinishUpgradeResponse, collections.abc.Awaitable[tenure.v1.cluster_pb2.FinishUpgradeResponse]]:
         """Finishes an upgrade: raises the feature level to the newest that all members can read. Older versions cannot open their data
-        after that. Since 0.2.0.
+        after that.
         """
 
     @abc.abstractmethod
@@ -468,7 +460,7 @@ class ClusterServiceServicer(metaclass=abc.ABCMeta):
         request: tenure.v1.cluster_pb2.ReloadCertificatesRequest,
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.cluster_pb2.ReloadCertificatesResponse, collections.abc.Awaitable[tenure.v1.cluster_pb2.ReloadCertificatesResponse]]:
-        """Loads this node's TLS certificates from their files at once, instead of within 10 s. Since 0.2.0."""
+        """Loads this node's TLS certificates from their files at once, instead of within 10 s."""
 
     @abc.abstractmethod
     def TestNotifications(
@@ -476,9 +468,7 @@ class ClusterServiceServicer(metaclass=abc.ABCMeta):
         request: tenure.v1.cluster_pb2.TestNotificationsRequest,
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.cluster_pb2.TestNotificationsResponse, collections.abc.Awaitable[tenure.v1.cluster_pb2.TestNotificationsResponse]]:
-        """Sends a test message from this node to its receivers of notifications. Works without a quorum, and takes at most 45 s. Since
-        0.4.0.
-        """
+        """Sends a test message from this node to its receivers of notifications. Works without a quorum, and takes at most 45 s."""
 
     @abc.abstractmethod
     def SetSilence(
@@ -486,9 +476,7 @@ class ClusterServiceServicer(metaclass=abc.ABCMeta):
         request: tenure.v1.cluster_pb2.SetSilenceRequest,
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.cluster_pb2.SetSilenceResponse, collections.abc.Awaitable[tenure.v1.cluster_pb2.SetSilenceResponse]]:
-        """Mutes the notifications about a code or a node for some time, or ends that. Refused beyond 20 silences. Needs feature
-        level 7. This and the next two since 0.5.0.
-        """
+        """Mutes the notifications about a code or a node for some time, or ends that. Refused beyond 20 silences."""
 
     @abc.abstractmethod
     def ListSilences(
@@ -504,7 +492,7 @@ class ClusterServiceServicer(metaclass=abc.ABCMeta):
         request: tenure.v1.cluster_pb2.AcceptAbsenceRequest,
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.cluster_pb2.AcceptAbsenceResponse, collections.abc.Awaitable[tenure.v1.cluster_pb2.AcceptAbsenceResponse]]:
-        """Accepts that a safeguard is missing, which ends its problems until it is there again. Needs a reason, and feature level 7."""
+        """Accepts that a safeguard is missing, which ends its problems until it is there again. Needs a reason."""
 
     @abc.abstractmethod
     def Watch(

@@ -42,7 +42,7 @@ A refused call carries a google.rpc.ErrorInfo with the domain "tenure" and one o
 | FAILED_PRECONDITION | NODES_DIFFER       | the states of the nodes differ, and no majority agrees                        |
 | FAILED_PRECONDITION | REFUSED            | the change is not possible at present: see the message                        |
 
-Since 0.6.0 the metadata of the ErrorInfo can have "order", the existing order that a DUPLICATE_KEY or an ORDER_STATE is about.
+The metadata of the ErrorInfo can have "order", the existing order that a DUPLICATE_KEY or an ORDER_STATE is about.
 Its "causes" has one entry for each reason, separated by commas: state_unsaved, level_too_low, backup_role, not_yet, or nothing.
 
 If the refused call is worth a retry later, a google.rpc.RetryInfo says when. DEADLINE_EXCEEDED comes without a reason: a write
@@ -53,8 +53,7 @@ executed once. Draw a new id for each write. Without an id, a repeated write is 
 
 A repeat must have the same method and the same fields. Its node, its protocol and its metadata can differ, and an empty message
 equals an absent one. Any other write under that id is refused with INVALID and not executed, which says nothing about the first
-one. Below feature level 6 a node refuses it only if the first outcome shows another kind of write, holder or order. A request
-that never reaches the log, such as a dry run or a malformed one, does not use its id.
+one. A request that never reaches the log, such as a dry run or a malformed one, does not use its id.
 """
 
 import builtins
@@ -130,7 +129,7 @@ class _PositionSideEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._E
     POSITION_SIDE_SHORT: _PositionSide.ValueType  # 3
 
 class PositionSide(_PositionSide, metaclass=_PositionSideEnumTypeWrapper):
-    """Names one of the positions in a symbol. Since 0.4.0."""
+    """Names one of the positions in a symbol."""
 
 POSITION_SIDE_UNSPECIFIED: PositionSide.ValueType  # 0
 """In a request: BOTH."""
@@ -154,7 +153,7 @@ class _MarginTypeEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._Enu
     """Only the margin that is assigned to the position."""
 
 class MarginType(_MarginType, metaclass=_MarginTypeEnumTypeWrapper):
-    """The collateral of a futures position. Since 0.4.0."""
+    """The collateral of a futures position."""
 
 MARGIN_TYPE_UNSPECIFIED: MarginType.ValueType  # 0
 MARGIN_TYPE_CROSS: MarginType.ValueType  # 1
@@ -309,18 +308,18 @@ class Switch(google.protobuf.message.Message):
     at_ms: builtins.int
     """Wall-clock time of the change in milliseconds since 1970, for display only."""
     resumable: builtins.bool
-    """Stop has set it, and Resume would lift it. Since 0.6.0."""
+    """Stop has set it, and Resume would lift it."""
     @property
     def subject(self) -> global___Subject:
         """For a breaker: its venue."""
 
     @property
     def mass_cancel(self) -> global___MassCancel:
-        """Only for a kill switch that cancels orders. Since 0.3.0."""
+        """Only for a kill switch that cancels orders."""
 
     @property
     def entries(self) -> global___OpenEntries:
-        """Only for a mode under which Stop cancels entries. Since 0.6.0."""
+        """Only for a mode under which Stop cancels entries."""
 
     def __init__(
         self,
@@ -351,7 +350,7 @@ class OpenEntries(google.protobuf.message.Message):
     open: builtins.int
     """Those that the cluster is canceling, also with an unknown outcome."""
     not_canceled: builtins.int
-    """Those that it cannot cancel: on direct accounts, and all below feature level 8."""
+    """Those that it cannot cancel, because their accounts are direct."""
     def __init__(
         self,
         *,
@@ -395,16 +394,16 @@ class MassCancel(google.protobuf.message.Message):
     """Open orders of direct accounts, which only their bots can cancel: their number, and the ids of the newest 1000."""
     stops_kept: builtins.int
     """Protective stops that stay, and those that are among the orders to cancel. One that stays but is unconfirmed counts as
-    `unknown`. Since 0.4.0.
+    `unknown`.
     """
     stops_canceled: builtins.int
     stops_unguarded: builtins.int
-    """The kept stops that their bots can still cancel, although the switch would refuse the next one. Since 0.6.0."""
+    """The kept stops that their bots can still cancel, although the switch would refuse the next one."""
     @property
     def not_canceled_orders(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.int]: ...
     @property
     def flatten(self) -> global___Flatten:
-        """Only for a kill switch that also closes positions. Since 0.4.0."""
+        """Only for a kill switch that also closes positions."""
 
     def __init__(
         self,
@@ -485,7 +484,7 @@ class LeftPosition(google.protobuf.message.Message):
     cause: builtins.str
     """The cause, for people."""
     cause_code: builtins.str
-    """The cause, for programs: `dust`, `no_strategy`, or empty for any other. Since 0.6.0."""
+    """The cause, for programs: `dust`, `no_strategy`, or empty for any other."""
     def __init__(
         self,
         *,
@@ -533,9 +532,7 @@ class Finding(google.protobuf.message.Message):
     effect: builtins.str
     """The account's on_difference: warn, reduce-only or cancel-only. A finding of a symbol makes that symbol reduce-only."""
     kind: builtins.str
-    """One of balance, position, liquidation, adl, trades_lost, and since 0.6.0 not_listed and unreadable. This and the rest since 0.4.0:
-    empty means balance.
-    """
+    """One of balance, position, liquidation, adl, trades_lost, not_listed and unreadable."""
     symbol: builtins.str
     """Set for every kind but `balance`."""
     position_side: global___PositionSide.ValueType
@@ -571,7 +568,7 @@ global___Finding = Finding
 
 @typing.final
 class StateEntry(google.protobuf.message.Message):
-    """A part of a change to the state of a lease. Since 0.5.0."""
+    """A part of a change to the state of a lease."""
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 

@@ -42,7 +42,7 @@ A refused call carries a google.rpc.ErrorInfo with the domain "tenure" and one o
 | FAILED_PRECONDITION | NODES_DIFFER       | the states of the nodes differ, and no majority agrees                        |
 | FAILED_PRECONDITION | REFUSED            | the change is not possible at present: see the message                        |
 
-Since 0.6.0 the metadata of the ErrorInfo can have "order", the existing order that a DUPLICATE_KEY or an ORDER_STATE is about.
+The metadata of the ErrorInfo can have "order", the existing order that a DUPLICATE_KEY or an ORDER_STATE is about.
 Its "causes" has one entry for each reason, separated by commas: state_unsaved, level_too_low, backup_role, not_yet, or nothing.
 
 If the refused call is worth a retry later, a google.rpc.RetryInfo says when. DEADLINE_EXCEEDED comes without a reason: a write
@@ -53,8 +53,7 @@ executed once. Draw a new id for each write. Without an id, a repeated write is 
 
 A repeat must have the same method and the same fields. Its node, its protocol and its metadata can differ, and an empty message
 equals an absent one. Any other write under that id is refused with INVALID and not executed, which says nothing about the first
-one. Below feature level 6 a node refuses it only if the first outcome shows another kind of write, holder or order. A request
-that never reaches the log, such as a dry run or a malformed one, does not use its id.
+one. A request that never reaches the log, such as a dry run or a malformed one, does not use its id.
 """
 
 import abc

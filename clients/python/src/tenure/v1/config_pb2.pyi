@@ -143,7 +143,7 @@ class Venue(google.protobuf.message.Message):
     """The adapter that talks to the exchange."""
     exchange: builtins.str
     """With the kind `ccxt`: ccxt's name of the exchange, such as `bybit`. Its accounts are direct, and are watched through a
-    bridge. Needs feature level 8. Since 0.6.0.
+    bridge.
     """
     @property
     def symbols(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Instrument]: ...
@@ -258,11 +258,11 @@ class Account(google.protobuf.message.Message):
     accounts, false for direct ones. Gateway accounts cannot set it to false.
     """
     watch: builtins.bool
-    """The leader follows the orders, fills and balances of this direct account at the exchange. Since 0.3.0."""
+    """The leader follows the orders, fills and balances of this direct account at the exchange."""
     on_difference: global___OnDifference.ValueType
-    """The effect of a finding on the account's trading. Since 0.3.0."""
+    """The effect of a finding on the account's trading."""
     close_on_unknown: builtins.bool
-    """An order that is unknown after a failover closes its symbol until it is resolved. Since 0.4.0."""
+    """An order that is unknown after a failover closes its symbol until it is resolved."""
     @property
     def limits(self) -> global___Limits:
         """Limits for all symbols of the account together."""
@@ -273,7 +273,7 @@ class Account(google.protobuf.message.Message):
 
     @property
     def futures(self) -> global___FuturesSettings:
-        """Makes it a futures account. Needs feature level 6. Since 0.4.0."""
+        """Makes it a futures account."""
 
     def __init__(
         self,
@@ -397,13 +397,11 @@ class Strategy(google.protobuf.message.Message):
     lease: builtins.str
     """The lease that a bot must hold to trade the strategy."""
     cancel_after_lease_loss_ms: builtins.int
-    """The leader cancels the strategy's orders on gateway accounts when its lease has had no holder for this long: 1000 to 86400000.
-    Since 0.3.0.
-    """
+    """The leader cancels the strategy's orders on gateway accounts when its lease has had no holder for this long: 1000 to 86400000."""
     keep_stops: builtins.bool
     """Ignored: those cancels always leave the protective stops of the strategy's positions."""
     standbys_min: builtins.int
-    """The number of processes that must wait for the lease, at most 16. Fewer are a problem. Since 0.4.0."""
+    """The number of processes that must wait for the lease, at most 16. Fewer are a problem."""
     protect_positions: builtins.bool
     """Ignored: the cluster's controls never take the stop or the exit of a position."""
     stop_required: builtins.bool
@@ -508,7 +506,7 @@ class Limits(google.protobuf.message.Message):
     3600000 (1 h).
     """
     daily_loss_max: builtins.str
-    """The loss in a trading day beyond which only orders that reduce a position pass, until the next day. Since 0.3.0."""
+    """The loss in a trading day beyond which only orders that reduce a position pass, until the next day."""
     limit_exits: builtins.bool
     """Whether `quantity_max`, `notional_max`, `daily_notional_max` and `open_orders_max` also refuse an order that only reduces a
     position. Unset: false.
@@ -643,7 +641,7 @@ class ApplyResponse(google.protobuf.message.Message):
 
     @property
     def warnings(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
-        """Settings that were ignored or are unwise, and positions and open orders that the configuration strands. Since 0.3.0."""
+        """Settings that were ignored or are unwise, and positions and open orders that the configuration strands."""
 
     def __init__(
         self,
@@ -855,18 +853,17 @@ class SetKillSwitchRequest(google.protobuf.message.Message):
     """As in ApplyRequest."""
     cancel: builtins.bool
     """Only with `engaged`: the cluster also cancels the open orders of the scope, except for protective stops. Switches shows the
-    progress. Since 0.3.0. A node before 0.7.0 cancels the stops on Spot too.
+    progress. A node before 0.7.0 cancels the stops on Spot too.
     """
     cancel_except_stops: builtins.bool
-    """The same as `cancel`, and keeps the stops at every node. Since 0.4.0: an older node only engages the switch."""
+    """The same as `cancel`, and keeps the stops at every node."""
     flatten: builtins.bool
     """With `engaged`; implies `cancel`: after the cancels the cluster closes the positions of the scope with market orders. Refused,
-    and nothing is engaged, with `cancel_except_stops`, for a trader, and below feature level 6. Since 0.4.0: an older node
-    ignores it, and its reply has no `mass_cancel.flatten`.
+    and nothing is engaged, with `cancel_except_stops` and for a trader.
     """
     all_stops: builtins.bool
     """Only with `cancel`, and not with `flatten`: the protective stops are canceled too, on Spot and on futures. Below feature
-    level 9 those on futures stay. Since 0.7.0.
+    level 9 those on futures stay.
     """
     @property
     def subject(self) -> tenure.v1.common_pb2.Subject:
@@ -904,12 +901,12 @@ class SetKillSwitchResponse(google.protobuf.message.Message):
     changed: builtins.bool
     """False if the switch was in this position already. It then keeps its former actor and reason."""
     warning: builtins.str
-    """The switch is engaged but may stop nobody, with the reason: a trader's name may be misspelled. Since 0.2.0."""
+    """The switch is engaged but may stop nobody, with the reason: a trader's name may be misspelled."""
     @property
     def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...
     @property
     def mass_cancel(self) -> tenure.v1.common_pb2.MassCancel:
-        """With `cancel`: the progress so far. Unset if only the switch was engaged, because an upgrade is not finished. Since 0.3.0."""
+        """With `cancel`: the progress so far. Unset if only the switch was engaged, because an upgrade is not finished."""
 
     def __init__(
         self,
@@ -963,7 +960,7 @@ class PlanFlattenResponse(google.protobuf.message.Message):
 
     @property
     def warnings(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
-        """For people: known obstacles that would delay the orders, and sales that take an account further from zero. Since 0.5.0."""
+        """For people: known obstacles that would delay the orders, and sales that take an account further from zero."""
 
     def __init__(
         self,
@@ -1103,7 +1100,7 @@ class SetBreakerResponse(google.protobuf.message.Message):
     changed: builtins.bool
     """False if the breaker was in this position already."""
     state: tenure.v1.common_pb2.BreakerState.ValueType
-    """The state after the request. A reset ends neither a ban nor an outage. Since 0.3.0."""
+    """The state after the request. A reset ends neither a ban nor an outage."""
     @property
     def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...
     def __init__(
@@ -1201,7 +1198,7 @@ class SwitchesResponse(google.protobuf.message.Message):
 
     @property
     def turned_breakers(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___TurnedBreaker]:
-        """Circuit breakers that the elected node has ever opened, closed ones too. Since 0.2.0."""
+        """Circuit breakers that the elected node has ever opened, closed ones too."""
 
     def __init__(
         self,
@@ -1231,7 +1228,7 @@ class TurnedBreaker(google.protobuf.message.Message):
     """Time until orders may pass again. Unset if they pass now, or if only an operator can reset the breaker."""
     @property
     def turn(self) -> tenure.v1.common_pb2.Switch:
-        """The venue, or since 0.6.0 a direct account, and who changed the breaker last."""
+        """The venue, or a direct account, and who changed the breaker last."""
 
     def __init__(
         self,
@@ -1267,7 +1264,7 @@ class AuditsRequest(google.protobuf.message.Message):
     """The page size: at most 100. 0 means 100."""
     for_report: builtins.bool
     """Lets the node leave out the records that `tenure report reliability` does not need. The first page can then come from memory,
-    and exceed the page size. Ignored with `action` or `subject`. Since 0.5.0.
+    and exceed the page size. Ignored with `action` or `subject`.
     """
     def __init__(
         self,

@@ -93,14 +93,14 @@ class ConfigServiceServicer(object):
 
     def Stop(self, request, context):
         """Refuses entries and cancels the resting ones, while bots go on managing their positions. It can freeze or flatten a scope
-        instead. It never loosens a control. Since 0.6.0.
+        instead. It never loosens a control.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Resume(self, request, context):
-        """Lifts the controls that Stop has set in a scope and nobody has set since, and returns the others. Needs a reason. Since 0.6.0.
+        """Lifts the controls that Stop has set in a scope and nobody has set since, and returns the others. Needs a reason.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -115,7 +115,7 @@ class ConfigServiceServicer(object):
 
     def PlanFlatten(self, request, context):
         """Returns the market orders that SetKillSwitch with `flatten` would send now, by the log's positions, and changes nothing. Fails
-        as that call would. Linearizable. Since 0.4.0.
+        as that call would. Linearizable.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -137,7 +137,7 @@ class ConfigServiceServicer(object):
 
     def SetDay(self, request, context):
         """Sets the trading day back to the present one, after the clocks of the nodes were ahead. That keeps the counters of the
-        day. Needs a reason. Since 0.4.0.
+        day. Needs a reason.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -151,7 +151,7 @@ class ConfigServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def Audits(self, request, context):
-        """Returns the audit history: what operators and the cluster itself have done, page by page, the newest first. Since 0.2.0.
+        """Returns the audit history: what operators and the cluster itself have done, page by page, the newest first.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

@@ -44,14 +44,14 @@ class ConfigServiceStub:
         tenure.v1.config_pb2.StopResponse,
     ]
     """Refuses entries and cancels the resting ones, while bots go on managing their positions. It can freeze or flatten a scope
-    instead. It never loosens a control. Since 0.6.0.
+    instead. It never loosens a control.
     """
 
     Resume: grpc.UnaryUnaryMultiCallable[
         tenure.v1.config_pb2.ResumeRequest,
         tenure.v1.config_pb2.ResumeResponse,
     ]
-    """Lifts the controls that Stop has set in a scope and nobody has set since, and returns the others. Needs a reason. Since 0.6.0."""
+    """Lifts the controls that Stop has set in a scope and nobody has set since, and returns the others. Needs a reason."""
 
     SetKillSwitch: grpc.UnaryUnaryMultiCallable[
         tenure.v1.config_pb2.SetKillSwitchRequest,
@@ -64,7 +64,7 @@ class ConfigServiceStub:
         tenure.v1.config_pb2.PlanFlattenResponse,
     ]
     """Returns the market orders that SetKillSwitch with `flatten` would send now, by the log's positions, and changes nothing. Fails
-    as that call would. Linearizable. Since 0.4.0.
+    as that call would. Linearizable.
     """
 
     SetMode: grpc.UnaryUnaryMultiCallable[
@@ -84,7 +84,7 @@ class ConfigServiceStub:
         tenure.v1.config_pb2.SetDayResponse,
     ]
     """Sets the trading day back to the present one, after the clocks of the nodes were ahead. That keeps the counters of the
-    day. Needs a reason. Since 0.4.0.
+    day. Needs a reason.
     """
 
     Switches: grpc.UnaryUnaryMultiCallable[
@@ -97,7 +97,7 @@ class ConfigServiceStub:
         tenure.v1.config_pb2.AuditsRequest,
         tenure.v1.config_pb2.AuditsResponse,
     ]
-    """Returns the audit history: what operators and the cluster itself have done, page by page, the newest first. Since 0.2.0."""
+    """Returns the audit history: what operators and the cluster itself have done, page by page, the newest first."""
 
 class ConfigServiceAsyncStub:
     """Sets and shows the desk configuration, kill switches, trading modes and circuit breakers."""
@@ -121,14 +121,14 @@ class ConfigServiceAsyncStub:
         tenure.v1.config_pb2.StopResponse,
     ]
     """Refuses entries and cancels the resting ones, while bots go on managing their positions. It can freeze or flatten a scope
-    instead. It never loosens a control. Since 0.6.0.
+    instead. It never loosens a control.
     """
 
     Resume: grpc.aio.UnaryUnaryMultiCallable[
         tenure.v1.config_pb2.ResumeRequest,
         tenure.v1.config_pb2.ResumeResponse,
     ]
-    """Lifts the controls that Stop has set in a scope and nobody has set since, and returns the others. Needs a reason. Since 0.6.0."""
+    """Lifts the controls that Stop has set in a scope and nobody has set since, and returns the others. Needs a reason."""
 
     SetKillSwitch: grpc.aio.UnaryUnaryMultiCallable[
         tenure.v1.config_pb2.SetKillSwitchRequest,
@@ -141,7 +141,7 @@ class ConfigServiceAsyncStub:
         tenure.v1.config_pb2.PlanFlattenResponse,
     ]
     """Returns the market orders that SetKillSwitch with `flatten` would send now, by the log's positions, and changes nothing. Fails
-    as that call would. Linearizable. Since 0.4.0.
+    as that call would. Linearizable.
     """
 
     SetMode: grpc.aio.UnaryUnaryMultiCallable[
@@ -161,7 +161,7 @@ class ConfigServiceAsyncStub:
         tenure.v1.config_pb2.SetDayResponse,
     ]
     """Sets the trading day back to the present one, after the clocks of the nodes were ahead. That keeps the counters of the
-    day. Needs a reason. Since 0.4.0.
+    day. Needs a reason.
     """
 
     Switches: grpc.aio.UnaryUnaryMultiCallable[
@@ -174,7 +174,7 @@ class ConfigServiceAsyncStub:
         tenure.v1.config_pb2.AuditsRequest,
         tenure.v1.config_pb2.AuditsResponse,
     ]
-    """Returns the audit history: what operators and the cluster itself have done, page by page, the newest first. Since 0.2.0."""
+    """Returns the audit history: what operators and the cluster itself have done, page by page, the newest first."""
 
 class ConfigServiceServicer(metaclass=abc.ABCMeta):
     """Sets and shows the desk configuration, kill switches, trading modes and circuit breakers."""
@@ -204,7 +204,7 @@ class ConfigServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.config_pb2.StopResponse, collections.abc.Awaitable[tenure.v1.config_pb2.StopResponse]]:
         """Refuses entries and cancels the resting ones, while bots go on managing their positions. It can freeze or flatten a scope
-        instead. It never loosens a control. Since 0.6.0.
+        instead. It never loosens a control.
         """
 
     @abc.abstractmethod
@@ -213,7 +213,7 @@ class ConfigServiceServicer(metaclass=abc.ABCMeta):
         request: tenure.v1.config_pb2.ResumeRequest,
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.config_pb2.ResumeResponse, collections.abc.Awaitable[tenure.v1.config_pb2.ResumeResponse]]:
-        """Lifts the controls that Stop has set in a scope and nobody has set since, and returns the others. Needs a reason. Since 0.6.0."""
+        """Lifts the controls that Stop has set in a scope and nobody has set since, and returns the others. Needs a reason."""
 
     @abc.abstractmethod
     def SetKillSwitch(
@@ -230,7 +230,7 @@ class ConfigServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.config_pb2.PlanFlattenResponse, collections.abc.Awaitable[tenure.v1.config_pb2.PlanFlattenResponse]]:
         """Returns the market orders that SetKillSwitch with `flatten` would send now, by the log's positions, and changes nothing. Fails
-        as that call would. Linearizable. Since 0.4.0.
+        as that call would. Linearizable.
         """
 
     @abc.abstractmethod
@@ -256,7 +256,7 @@ class ConfigServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.config_pb2.SetDayResponse, collections.abc.Awaitable[tenure.v1.config_pb2.SetDayResponse]]:
         """Sets the trading day back to the present one, after the clocks of the nodes were ahead. That keeps the counters of the
-        day. Needs a reason. Since 0.4.0.
+        day. Needs a reason.
         """
 
     @abc.abstractmethod
@@ -273,6 +273,6 @@ class ConfigServiceServicer(metaclass=abc.ABCMeta):
         request: tenure.v1.config_pb2.AuditsRequest,
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.config_pb2.AuditsResponse, collections.abc.Awaitable[tenure.v1.config_pb2.AuditsResponse]]:
-        """Returns the audit history: what operators and the cluster itself have done, page by page, the newest first. Since 0.2.0."""
+        """Returns the audit history: what operators and the cluster itself have done, page by page, the newest first."""
 
 def add_ConfigServiceServicer_to_server(servicer: ConfigServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...

@@ -77,14 +77,14 @@ class Lease(google.protobuf.message.Message):
     remaining_ms: builtins.int
     """Time until the lease expires, at least 1. Unset if the lease does not expire."""
     state_age_ms: builtins.int
-    """Time since a value of its state was last written. Unset without state. Not in the answer to a write. Since 0.5.0."""
+    """Time since a value of its state was last written. Unset without state. Not in the answer to a write."""
     @property
     def standbys(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Standby]:
-        """The clients that wait for the lease, also for a free one; at most 16. Only from Get, StandBy and List. Since 0.4.0."""
+        """The clients that wait for the lease, also for a free one; at most 16. Only from Get, StandBy and List."""
 
     @property
     def report(self) -> global___HolderReport:
-        """The last report of the holder. Only from Get, StandBy, ReportHolder and List. Since 0.5.0."""
+        """The last report of the holder. Only from Get, StandBy, ReportHolder and List."""
 
     def __init__(
         self,
@@ -161,9 +161,9 @@ class Standby(google.protobuf.message.Message):
     holder: builtins.str
     """The first 256 bytes of the name under which it would hold the lease."""
     unfit: builtins.str
-    """The reason why it could not start its bot; at most 512 bytes. Empty if it is fit. Since 0.5.0."""
+    """The reason why it could not start its bot; at most 512 bytes. Empty if it is fit."""
     reaches_exchange: builtins.bool
-    """Its machine reaches the exchange. It tries only while the holder reports `cut_off_ms`. Since 0.5.0."""
+    """Its machine reaches the exchange. It tries only while the holder reports `cut_off_ms`."""
     def __init__(
         self,
         *,
@@ -356,10 +356,10 @@ class ReleaseRequest(google.protobuf.message.Message):
     request_id: builtins.bytes
     """As in AcquireRequest."""
     failed: builtins.bool
-    """The holder's program has failed. A short grant then does not restart `cancel_after_lease_loss_ms`. Since 0.4.0."""
+    """The holder's program has failed. A short grant then does not restart `cancel_after_lease_loss_ms`."""
     @property
     def reason(self) -> tenure.v1.cluster_pb2.Reason:
-        """With it, the release by an operator or an admin enters the audit history. Since 0.7.0."""
+        """With it, the release by an operator or an admin enters the audit history."""
 
     def __init__(
         self,
@@ -416,7 +416,7 @@ class GetResponse(google.protobuf.message.Message):
     LEASE_FIELD_NUMBER: builtins.int
     OTHER_DATABASE_FIELD_NUMBER: builtins.int
     other_database: builtins.int
-    """If the lease is free: a Redis database other than 0 that has a key of its name. Since 0.7.0."""
+    """If the lease is free: a Redis database other than 0 that has a key of its name."""
     @property
     def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...
     @property
@@ -500,12 +500,10 @@ class WatchRequest(google.protobuf.message.Message):
     name: builtins.str
     progress: builtins.bool
     """Also sends the lease when it has not changed, so that at most 15 s pass between two messages. A stream that is silent for
-    longer is broken: watch at another node. Since 0.4.0.
+    longer is broken: watch at another node.
     """
     prefix: builtins.str
-    """In place of `name`: streams every change of the leases whose names begin with it, in `changes`. The first message can have none.
-    This and the next since 0.7.0.
-    """
+    """In place of `name`: streams every change of the leases whose names begin with it, in `changes`. The first message can have none."""
     after_serial: builtins.int
     """With `prefix`: begins after this serial instead of now. Take it from the header of the last message, or of a list. A node keeps
     some 20,000 changes, and none from before its start. If it lacks some, the watch fails with NOT_FOUND, and names their serials.
@@ -714,7 +712,7 @@ class WriteStateRequest(google.protobuf.message.Message):
     """As in AcquireRequest."""
     disowned_order_id: builtins.int
     """An order whose answer has never reached the bot. It is unclaimed from now on, unless it closes without a fill. Not beside a
-    change of the state. Since 0.7.0, and feature level 9.
+    change of the state. Needs feature level 9.
     """
     held_back: builtins.bool
     """The exchange port has refused a read of the bot, so the cluster places the stops that are due from it. Not beside anything else.

@@ -121,7 +121,7 @@ class LeaseServiceServicer(object):
 
     def StandBy(self, request, context):
         """Announces a client that waits for a lease, and returns the lease as Get does. Writes nothing to the log. The client is listed
-        as a standby for 6 s, so repeat the call every 2 s. Since 0.4.0.
+        as a standby for 6 s, so repeat the call every 2 s.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -144,9 +144,7 @@ class LeaseServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def ReadState(self, request, context):
-        """The methods below need feature level 7. Since 0.5.0.
-
-        Returns values of a lease's state, page by page. The state outlives the grants. Linearizable.
+        """Returns values of a lease's state, page by page. The state outlives the grants. Linearizable.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -178,9 +176,7 @@ class LeaseServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def SetElection(self, request, context):
-        """The methods below need feature level 8. Since 0.6.0.
-
-        Declares a key of database 0 as an election, or removes that. An election has room in a full store, stays blocked after a
+        """Declares a key of database 0 as an election, or removes that. An election has room in a full store, stays blocked after a
         recovery, has a history, and is a problem while nobody holds it. Fails with REFUSED beyond 100, or for an unusable counter.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)

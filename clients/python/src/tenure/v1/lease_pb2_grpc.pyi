@@ -54,7 +54,7 @@ class LeaseServiceStub:
         tenure.v1.lease_pb2.StandByResponse,
     ]
     """Announces a client that waits for a lease, and returns the lease as Get does. Writes nothing to the log. The client is listed
-    as a standby for 6 s, so repeat the call every 2 s. Since 0.4.0.
+    as a standby for 6 s, so repeat the call every 2 s.
     """
 
     List: grpc.UnaryUnaryMultiCallable[
@@ -76,10 +76,7 @@ class LeaseServiceStub:
         tenure.v1.lease_pb2.ReadStateRequest,
         tenure.v1.lease_pb2.ReadStateResponse,
     ]
-    """The methods below need feature level 7. Since 0.5.0.
-
-    Returns values of a lease's state, page by page. The state outlives the grants. Linearizable.
-    """
+    """Returns values of a lease's state, page by page. The state outlives the grants. Linearizable."""
 
     WriteState: grpc.UnaryUnaryMultiCallable[
         tenure.v1.lease_pb2.WriteStateRequest,
@@ -110,9 +107,7 @@ class LeaseServiceStub:
         tenure.v1.lease_pb2.SetElectionRequest,
         tenure.v1.lease_pb2.SetElectionResponse,
     ]
-    """The methods below need feature level 8. Since 0.6.0.
-
-    Declares a key of database 0 as an election, or removes that. An election has room in a full store, stays blocked after a
+    """Declares a key of database 0 as an election, or removes that. An election has room in a full store, stays blocked after a
     recovery, has a history, and is a problem while nobody holds it. Fails with REFUSED beyond 100, or for an unusable counter.
     """
 
@@ -160,7 +155,7 @@ class LeaseServiceAsyncStub:
         tenure.v1.lease_pb2.StandByResponse,
     ]
     """Announces a client that waits for a lease, and returns the lease as Get does. Writes nothing to the log. The client is listed
-    as a standby for 6 s, so repeat the call every 2 s. Since 0.4.0.
+    as a standby for 6 s, so repeat the call every 2 s.
     """
 
     List: grpc.aio.UnaryUnaryMultiCallable[
@@ -182,10 +177,7 @@ class LeaseServiceAsyncStub:
         tenure.v1.lease_pb2.ReadStateRequest,
         tenure.v1.lease_pb2.ReadStateResponse,
     ]
-    """The methods below need feature level 7. Since 0.5.0.
-
-    Returns values of a lease's state, page by page. The state outlives the grants. Linearizable.
-    """
+    """Returns values of a lease's state, page by page. The state outlives the grants. Linearizable."""
 
     WriteState: grpc.aio.UnaryUnaryMultiCallable[
         tenure.v1.lease_pb2.WriteStateRequest,
@@ -216,9 +208,7 @@ class LeaseServiceAsyncStub:
         tenure.v1.lease_pb2.SetElectionRequest,
         tenure.v1.lease_pb2.SetElectionResponse,
     ]
-    """The methods below need feature level 8. Since 0.6.0.
-
-    Declares a key of database 0 as an election, or removes that. An election has room in a full store, stays blocked after a
+    """Declares a key of database 0 as an election, or removes that. An election has room in a full store, stays blocked after a
     recovery, has a history, and is a problem while nobody holds it. Fails with REFUSED beyond 100, or for an unusable counter.
     """
 
@@ -276,7 +266,7 @@ class LeaseServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.lease_pb2.StandByResponse, collections.abc.Awaitable[tenure.v1.lease_pb2.StandByResponse]]:
         """Announces a client that waits for a lease, and returns the lease as Get does. Writes nothing to the log. The client is listed
-        as a standby for 6 s, so repeat the call every 2 s. Since 0.4.0.
+        as a standby for 6 s, so repeat the call every 2 s.
         """
 
     @abc.abstractmethod
@@ -304,10 +294,7 @@ class LeaseServiceServicer(metaclass=abc.ABCMeta):
         request: tenure.v1.lease_pb2.ReadStateRequest,
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.lease_pb2.ReadStateResponse, collections.abc.Awaitable[tenure.v1.lease_pb2.ReadStateResponse]]:
-        """The methods below need feature level 7. Since 0.5.0.
-
-        Returns values of a lease's state, page by page. The state outlives the grants. Linearizable.
-        """
+        """Returns values of a lease's state, page by page. The state outlives the grants. Linearizable."""
 
     @abc.abstractmethod
     def WriteState(
@@ -346,9 +333,7 @@ class LeaseServiceServicer(metaclass=abc.ABCMeta):
         request: tenure.v1.lease_pb2.SetElectionRequest,
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.lease_pb2.SetElectionResponse, collections.abc.Awaitable[tenure.v1.lease_pb2.SetElectionResponse]]:
-        """The methods below need feature level 8. Since 0.6.0.
-
-        Declares a key of database 0 as an election, or removes that. An election has room in a full store, stays blocked after a
+        """Declares a key of database 0 as an election, or removes that. An election has room in a full store, stays blocked after a
         recovery, has a history, and is a problem while nobody holds it. Fails with REFUSED beyond 100, or for an unusable counter.
         """
 

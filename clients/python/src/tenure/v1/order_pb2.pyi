@@ -168,7 +168,7 @@ class _WorkingTypeEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._En
     WORKING_TYPE_MARK_PRICE: _WorkingType.ValueType  # 2
 
 class WorkingType(_WorkingType, metaclass=_WorkingTypeEnumTypeWrapper):
-    """The price that triggers a stop or a take-profit on futures. Since 0.4.0."""
+    """The price that triggers a stop or a take-profit on futures."""
 
 WORKING_TYPE_UNSPECIFIED: WorkingType.ValueType  # 0
 """The exchange's default, which is CONTRACT_PRICE."""
@@ -192,7 +192,7 @@ class _ForcedCauseEnumTypeWrapper(google.protobuf.internal.enum_type_wrapper._En
     """The contract was delisted."""
 
 class ForcedCause(_ForcedCause, metaclass=_ForcedCauseEnumTypeWrapper):
-    """The reason why the exchange itself has placed an order on a futures account. Since 0.4.0."""
+    """The reason why the exchange itself has placed an order on a futures account."""
 
 FORCED_CAUSE_UNSPECIFIED: ForcedCause.ValueType  # 0
 """The order is not forced."""
@@ -445,13 +445,10 @@ class NewOrder(google.protobuf.message.Message):
     After this time it is DENIED. At most 3600000 (1 h). 0: it is denied at once.
     """
     trailing_delta_bps: builtins.int
-    """The fields below need feature level 6. Since 0.4.0. An older node ignores them, and places another order: set them only after
-    ClusterService.Status has shown that level.
-
-    Makes a stop or a take-profit trail: it triggers once the price has turned this many basis points from its best value.
+    """Makes a stop or a take-profit trail: it triggers once the price has turned this many basis points from its best value.
     Trailing begins at `stop_price`, or at once if that is unset.
 
-    On futures it needs feature level 7, and is from 10 to 2000. A STOP_LOSS trails at once, and has no `stop_price`.
+    On futures it is from 10 to 2000. A STOP_LOSS trails at once, and has no `stop_price`.
     A TAKE_PROFIT has its activation price in `stop_price`.
     """
     self_trade_prevention: global___SelfTradePrevention.ValueType
@@ -483,9 +480,7 @@ class NewOrder(google.protobuf.message.Message):
     """
     @property
     def state(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[tenure.v1.common_pb2.StateEntry]:
-        """The fields below need feature level 7. Since 0.5.0. An older node ignores them, as it does those above.
-
-        A change to the state of the lease, within the limits of LeaseService.WriteState. It happens once, when the order is
+        """A change to the state of the lease, within the limits of LeaseService.WriteState. It happens once, when the order is
         authorised: not when it is denied or held, nor when its key is repeated. The exchange can still reject the order.
         """
 
@@ -625,10 +620,10 @@ class Fill(google.protobuf.message.Message):
     """The exchange has busted (reversed) the trade of this quantity and price."""
     quote_quantity: builtins.str
     """The amount in the quote asset, as the exchange has rounded it. Unset until the exchange has shown it to the cluster; ignored in
-    a report. Since 0.4.0.
+    a report.
     """
     realized_profit: builtins.str
-    """On futures: the profit that the trade has realised, before fees, as the exchange has computed it. Since 0.4.0."""
+    """On futures: the profit that the trade has realised, before fees, as the exchange has computed it."""
     def __init__(
         self,
         *,
@@ -784,9 +779,9 @@ class Order(google.protobuf.message.Message):
     none.
     """
     average_price: builtins.str
-    """The average price and the fees by asset of the listed fills. Since 0.3.0."""
+    """The average price and the fees by asset of the listed fills."""
     trailing_delta_bps: builtins.int
-    """As in NewOrder. These and all further fields: since 0.4.0."""
+    """As in NewOrder."""
     self_trade_prevention: global___SelfTradePrevention.ValueType
     venue_strategy_id: builtins.int
     venue_strategy_type: builtins.int
@@ -814,7 +809,7 @@ class Order(google.protobuf.message.Message):
     owner of its symbol.
     """
     price_protect: builtins.bool
-    """As in NewOrder. Since 0.5.0."""
+    """As in NewOrder."""
     expires_with_position: builtins.bool
     expires_at_ms: builtins.int
     external_client_order_id: builtins.str
@@ -830,9 +825,8 @@ class Order(google.protobuf.message.Message):
         """Any of:
         - `external`: placed at the exchange without this cluster.
         - `restored`: external, and placed by this cluster after the backup from which it was restored.
-        - `adopted`: external, and given to its `strategy` by an operator. It has no key, algorithm, trader or lease. Since 0.5.0.
+        - `adopted`: external, and given to its `strategy` by an operator. It has no key, algorithm, trader or lease.
         - `protective_stop`: a stop of a gateway account that covers its strategy's position at present, or the other leg of one.
-          Since 0.4.0.
         - `orphaned`: open on a direct account; its bot has lost the lease, and the next holder has not reported it.
         - `fills_pending`: the exchange has counted more fills than are recorded, or may have.
         - `quarantined`: the reports of the order contradict each other.
@@ -842,11 +836,11 @@ class Order(google.protobuf.message.Message):
         - `fills_omitted`: `fills` is incomplete. The reply to a write lists none of more than 1,024; other calls list up to 10,000.
         - `archived`: moved to the history. The reply to a write then has only the key and the filled quantity; Get returns the rest.
         - `unconfirmed`: the status or the filled quantity rests on a bot's report alone.
-        - `closing`: a kill switch has sent the order to close a position, or to replace a stop that it has canceled. Since 0.4.0.
-          Since 0.6.0 a stand-in stop has it too.
-        - `made_reducing`: the cluster has added `reduce_only`, because the order could pass only as an exit. Since 0.5.0.
+        - `closing`: a kill switch has sent the order to close a position, or to replace a stop that it has canceled.
+          A stand-in stop has it too.
+        - `made_reducing`: the cluster has added `reduce_only`, because the order could pass only as an exit.
         - `cut`: the sale has exceeded its position by fees in the coin, so `quantity` is less than was asked for.
-        - `activated`: a trailing TAKE_PROFIT on futures whose `stop_price` the mark price has reached. It gives cover. Since 0.5.0.
+        - `activated`: a trailing TAKE_PROFIT on futures whose `stop_price` the mark price has reached. It gives cover.
         """
 
     @property
@@ -969,7 +963,7 @@ global___Order = Order
 
 @typing.final
 class Amendment(google.protobuf.message.Message):
-    """A change of the quantity and the price of an order. Since 0.4.0."""
+    """A change of the quantity and the price of an order."""
 
     DESCRIPTOR: google.protobuf.descriptor.Descriptor
 
@@ -1055,11 +1049,11 @@ class Denial(google.protobuf.message.Message):
     message: builtins.str
     """The problem, and what to do about it."""
     limit: builtins.str
-    """The setting whose limit refuses the order, such as `message_rate`. Empty for other reasons. Since 0.4.0."""
+    """The setting whose limit refuses the order, such as `message_rate`. Empty for other reasons."""
     field: builtins.str
-    """The field that is invalid, unknown or not permitted, such as `price`. Empty for other reasons. Since 0.4.0."""
+    """The field that is invalid, unknown or not permitted, such as `price`. Empty for other reasons."""
     cause_code: builtins.str
-    """`state_unsaved` for a MODE that ends when the bot's state files are saved. Empty otherwise. Since 0.6.0."""
+    """`state_unsaved` for a MODE that ends when the bot's state files are saved. Empty otherwise."""
     def __init__(
         self,
         *,
@@ -1782,9 +1776,9 @@ class ListOrdersRequest(google.protobuf.message.Message):
     its last cancel was executed, fills are missing, or the order is quarantined.
     """
     include_owned: builtins.bool
-    """With `strategy`: also the external orders whose `owner` it is, such as liquidations. Since 0.4.0."""
+    """With `strategy`: also the external orders whose `owner` it is, such as liquidations."""
     adopted: builtins.bool
-    """Only adopted orders. Since 0.5.0."""
+    """Only adopted orders."""
     @property
     def statuses(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[global___OrderStatus.ValueType]:
         """Orders with any of these statuses. Empty: all."""
@@ -1858,10 +1852,10 @@ class WatchOrdersRequest(google.protobuf.message.Message):
     progress: builtins.bool
     """Also sends messages without an `order`. The first one comes at once, and its `resume_after` is the starting point of the
     stream. Further ones come so that at most 15 s pass between two messages. A stream that is silent for longer is broken: resume
-    at another node. Since 0.4.0.
+    at another node.
     """
     include_owned: builtins.bool
-    """As in ListOrdersRequest. Since 0.4.0."""
+    """As in ListOrdersRequest."""
     def __init__(
         self,
         *,
@@ -2005,14 +1999,14 @@ class OrderReport(google.protobuf.message.Message):
     """The order was certainly never sent."""
     unreachable: builtins.bool
     """The order was never sent, because no connection to the exchange could be opened. Unlike `not_sent`, this counts for the
-    circuit breaker of the account. Set both, because older nodes ignore it. Since 0.6.0.
+    circuit breaker of the account. Set both, because older nodes ignore it.
     """
     cancel: global___CancelOutcome.ValueType
     """The outcome of the last cancel of the order."""
     time_ms: builtins.int
     """The exchange's time in milliseconds since 1970. 0 if not known."""
     position_side: tenure.v1.common_pb2.PositionSide.ValueType
-    """The fields below are for futures, and need feature level 6. Since 0.4.0.
+    """The fields below are for futures.
 
     The position side that the exchange shows. If it differs from the order's, the report is malformed.
     """

@@ -123,7 +123,7 @@ class OrderServiceServicer(object):
 
     def SubmitOco(self, request, context):
         """Submits an OCO list of a gateway account: two orders of which one cancels the other. Both are authorised, held or denied
-        together, and sent in one request. Needs feature level 6. Since 0.4.0.
+        together, and sent in one request.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -131,7 +131,7 @@ class OrderServiceServicer(object):
 
     def Check(self, request, context):
         """Checks an order against all controls, and fails as Submit or Authorize would. Records nothing, uses no message rate, and does
-        not look up the key. Since 0.4.0.
+        not look up the key.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -156,7 +156,7 @@ class OrderServiceServicer(object):
     def Amend(self, request, context):
         """Changes the quantity or the price of an open limit order of a futures gateway account. The order keeps its ids. The new size is
         checked like an order. Waits for the exchange's answer: read `amendment.state`. Fails with ORDER_STATE while another amendment
-        of the order has no outcome. Needs feature level 6. Since 0.4.0.
+        of the order has no outcome.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -197,7 +197,7 @@ class OrderServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def AuthorizeOco(self, request, context):
-        """Records and authorises an OCO list of a direct account. The bot reports each leg. Needs feature level 6. Since 0.4.0.
+        """Records and authorises an OCO list of a direct account. The bot reports each leg.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -214,7 +214,7 @@ class OrderServiceServicer(object):
     def Resolve(self, request, context):
         """Resolves an order on the word of an operator, who has checked it at the exchange. Closes an order that is unknown or
         forgotten, books the executed quantity of missing fills, and accepts contradictions. Fails with ORDER_STATE if the order is not
-        unresolved, or, with a google.rpc.RetryInfo, if the cluster sent it and it can still appear at the exchange. Since 0.2.0.
+        unresolved, or, with a google.rpc.RetryInfo, if the cluster sent it and it can still appear at the exchange.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -222,7 +222,7 @@ class OrderServiceServicer(object):
 
     def ForceCancel(self, request, context):
         """Cancels an order of a gateway account on the word of an operator, without a lease and in any mode, also a stop that its bot must
-        keep. Since 0.5.0.
+        keep.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -230,7 +230,7 @@ class OrderServiceServicer(object):
 
     def Acknowledge(self, request, context):
         """Accepts on the word of an operator that no bot knows an unclaimed order, so that its strategy can enter again. Fails with
-        ORDER_STATE if the order is not unclaimed. Since 0.5.0.
+        ORDER_STATE if the order is not unclaimed.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -239,7 +239,7 @@ class OrderServiceServicer(object):
     def Adopt(self, request, context):
         """Gives external or restored orders of a gateway account to a strategy, on the word of an operator: all of them, or none. They
         then count for its position and limits, and its lease can cancel and replace them. Call it with `dry_run` first, and then with
-        the ids of that reply. Needs feature level 7. Since 0.5.0.
+        the ids of that reply.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

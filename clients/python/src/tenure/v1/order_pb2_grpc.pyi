@@ -52,7 +52,7 @@ class OrderServiceStub:
         tenure.v1.order_pb2.OcoResponse,
     ]
     """Submits an OCO list of a gateway account: two orders of which one cancels the other. Both are authorised, held or denied
-    together, and sent in one request. Needs feature level 6. Since 0.4.0.
+    together, and sent in one request.
     """
 
     Check: grpc.UnaryUnaryMultiCallable[
@@ -60,7 +60,7 @@ class OrderServiceStub:
         tenure.v1.order_pb2.CheckOrderResponse,
     ]
     """Checks an order against all controls, and fails as Submit or Authorize would. Records nothing, uses no message rate, and does
-    not look up the key. Since 0.4.0.
+    not look up the key.
     """
 
     Cancel: grpc.UnaryUnaryMultiCallable[
@@ -85,7 +85,7 @@ class OrderServiceStub:
     ]
     """Changes the quantity or the price of an open limit order of a futures gateway account. The order keeps its ids. The new size is
     checked like an order. Waits for the exchange's answer: read `amendment.state`. Fails with ORDER_STATE while another amendment
-    of the order has no outcome. Needs feature level 6. Since 0.4.0.
+    of the order has no outcome.
     """
 
     Get: grpc.UnaryUnaryMultiCallable[
@@ -124,7 +124,7 @@ class OrderServiceStub:
         tenure.v1.order_pb2.OcoRequest,
         tenure.v1.order_pb2.OcoResponse,
     ]
-    """Records and authorises an OCO list of a direct account. The bot reports each leg. Needs feature level 6. Since 0.4.0."""
+    """Records and authorises an OCO list of a direct account. The bot reports each leg."""
 
     Report: grpc.UnaryUnaryMultiCallable[
         tenure.v1.order_pb2.ReportRequest,
@@ -140,7 +140,7 @@ class OrderServiceStub:
     ]
     """Resolves an order on the word of an operator, who has checked it at the exchange. Closes an order that is unknown or
     forgotten, books the executed quantity of missing fills, and accepts contradictions. Fails with ORDER_STATE if the order is not
-    unresolved, or, with a google.rpc.RetryInfo, if the cluster sent it and it can still appear at the exchange. Since 0.2.0.
+    unresolved, or, with a google.rpc.RetryInfo, if the cluster sent it and it can still appear at the exchange.
     """
 
     ForceCancel: grpc.UnaryUnaryMultiCallable[
@@ -148,7 +148,7 @@ class OrderServiceStub:
         tenure.v1.order_pb2.CancelResponse,
     ]
     """Cancels an order of a gateway account on the word of an operator, without a lease and in any mode, also a stop that its bot must
-    keep. Since 0.5.0.
+    keep.
     """
 
     Acknowledge: grpc.UnaryUnaryMultiCallable[
@@ -156,7 +156,7 @@ class OrderServiceStub:
         tenure.v1.order_pb2.AcknowledgeOrderResponse,
     ]
     """Accepts on the word of an operator that no bot knows an unclaimed order, so that its strategy can enter again. Fails with
-    ORDER_STATE if the order is not unclaimed. Since 0.5.0.
+    ORDER_STATE if the order is not unclaimed.
     """
 
     Adopt: grpc.UnaryUnaryMultiCallable[
@@ -165,7 +165,7 @@ class OrderServiceStub:
     ]
     """Gives external or restored orders of a gateway account to a strategy, on the word of an operator: all of them, or none. They
     then count for its position and limits, and its lease can cancel and replace them. Call it with `dry_run` first, and then with
-    the ids of that reply. Needs feature level 7. Since 0.5.0.
+    the ids of that reply.
     """
 
 class OrderServiceAsyncStub:
@@ -190,7 +190,7 @@ class OrderServiceAsyncStub:
         tenure.v1.order_pb2.OcoResponse,
     ]
     """Submits an OCO list of a gateway account: two orders of which one cancels the other. Both are authorised, held or denied
-    together, and sent in one request. Needs feature level 6. Since 0.4.0.
+    together, and sent in one request.
     """
 
     Check: grpc.aio.UnaryUnaryMultiCallable[
@@ -198,7 +198,7 @@ class OrderServiceAsyncStub:
         tenure.v1.order_pb2.CheckOrderResponse,
     ]
     """Checks an order against all controls, and fails as Submit or Authorize would. Records nothing, uses no message rate, and does
-    not look up the key. Since 0.4.0.
+    not look up the key.
     """
 
     Cancel: grpc.aio.UnaryUnaryMultiCallable[
@@ -223,7 +223,7 @@ class OrderServiceAsyncStub:
     ]
     """Changes the quantity or the price of an open limit order of a futures gateway account. The order keeps its ids. The new size is
     checked like an order. Waits for the exchange's answer: read `amendment.state`. Fails with ORDER_STATE while another amendment
-    of the order has no outcome. Needs feature level 6. Since 0.4.0.
+    of the order has no outcome.
     """
 
     Get: grpc.aio.UnaryUnaryMultiCallable[
@@ -262,7 +262,7 @@ class OrderServiceAsyncStub:
         tenure.v1.order_pb2.OcoRequest,
         tenure.v1.order_pb2.OcoResponse,
     ]
-    """Records and authorises an OCO list of a direct account. The bot reports each leg. Needs feature level 6. Since 0.4.0."""
+    """Records and authorises an OCO list of a direct account. The bot reports each leg."""
 
     Report: grpc.aio.UnaryUnaryMultiCallable[
         tenure.v1.order_pb2.ReportRequest,
@@ -278,7 +278,7 @@ class OrderServiceAsyncStub:
     ]
     """Resolves an order on the word of an operator, who has checked it at the exchange. Closes an order that is unknown or
     forgotten, books the executed quantity of missing fills, and accepts contradictions. Fails with ORDER_STATE if the order is not
-    unresolved, or, with a google.rpc.RetryInfo, if the cluster sent it and it can still appear at the exchange. Since 0.2.0.
+    unresolved, or, with a google.rpc.RetryInfo, if the cluster sent it and it can still appear at the exchange.
     """
 
     ForceCancel: grpc.aio.UnaryUnaryMultiCallable[
@@ -286,7 +286,7 @@ class OrderServiceAsyncStub:
         tenure.v1.order_pb2.CancelResponse,
     ]
     """Cancels an order of a gateway account on the word of an operator, without a lease and in any mode, also a stop that its bot must
-    keep. Since 0.5.0.
+    keep.
     """
 
     Acknowledge: grpc.aio.UnaryUnaryMultiCallable[
@@ -294,7 +294,7 @@ class OrderServiceAsyncStub:
         tenure.v1.order_pb2.AcknowledgeOrderResponse,
     ]
     """Accepts on the word of an operator that no bot knows an unclaimed order, so that its strategy can enter again. Fails with
-    ORDER_STATE if the order is not unclaimed. Since 0.5.0.
+    ORDER_STATE if the order is not unclaimed.
     """
 
     Adopt: grpc.aio.UnaryUnaryMultiCallable[
@@ -303,7 +303,7 @@ class OrderServiceAsyncStub:
     ]
     """Gives external or restored orders of a gateway account to a strategy, on the word of an operator: all of them, or none. They
     then count for its position and limits, and its lease can cancel and replace them. Call it with `dry_run` first, and then with
-    the ids of that reply. Needs feature level 7. Since 0.5.0.
+    the ids of that reply.
     """
 
 class OrderServiceServicer(metaclass=abc.ABCMeta):
@@ -334,7 +334,7 @@ class OrderServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.order_pb2.OcoResponse, collections.abc.Awaitable[tenure.v1.order_pb2.OcoResponse]]:
         """Submits an OCO list of a gateway account: two orders of which one cancels the other. Both are authorised, held or denied
-        together, and sent in one request. Needs feature level 6. Since 0.4.0.
+        together, and sent in one request.
         """
 
     @abc.abstractmethod
@@ -344,7 +344,7 @@ class OrderServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.order_pb2.CheckOrderResponse, collections.abc.Awaitable[tenure.v1.order_pb2.CheckOrderResponse]]:
         """Checks an order against all controls, and fails as Submit or Authorize would. Records nothing, uses no message rate, and does
-        not look up the key. Since 0.4.0.
+        not look up the key.
         """
 
     @abc.abstractmethod
@@ -375,7 +375,7 @@ class OrderServiceServicer(metaclass=abc.ABCMeta):
     ) -> typing.Union[tenure.v1.order_pb2.AmendResponse, collections.abc.Awaitable[tenure.v1.order_pb2.AmendResponse]]:
         """Changes the quantity or the price of an open limit order of a futures gateway account. The order keeps its ids. The new size is
         checked like an order. Waits for the exchange's answer: read `amendment.state`. Fails with ORDER_STATE while another amendment
-        of the order has no outcome. Needs feature level 6. Since 0.4.0.
+        of the order has no outcome.
         """
 
     @abc.abstractmethod
@@ -424,7 +424,7 @@ class OrderServiceServicer(metaclass=abc.ABCMeta):
         request: tenure.v1.order_pb2.OcoRequest,
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.order_pb2.OcoResponse, collections.abc.Awaitable[tenure.v1.order_pb2.OcoResponse]]:
-        """Records and authorises an OCO list of a direct account. The bot reports each leg. Needs feature level 6. Since 0.4.0."""
+        """Records and authorises an OCO list of a direct account. The bot reports each leg."""
 
     @abc.abstractmethod
     def Report(
@@ -444,7 +444,7 @@ class OrderServiceServicer(metaclass=abc.ABCMeta):
     ) -> typing.Union[tenure.v1.order_pb2.ResolveResponse, collections.abc.Awaitable[tenure.v1.order_pb2.ResolveResponse]]:
         """Resolves an order on the word of an operator, who has checked it at the exchange. Closes an order that is unknown or
         forgotten, books the executed quantity of missing fills, and accepts contradictions. Fails with ORDER_STATE if the order is not
-        unresolved, or, with a google.rpc.RetryInfo, if the cluster sent it and it can still appear at the exchange. Since 0.2.0.
+        unresolved, or, with a google.rpc.RetryInfo, if the cluster sent it and it can still appear at the exchange.
         """
 
     @abc.abstractmethod
@@ -454,7 +454,7 @@ class OrderServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.order_pb2.CancelResponse, collections.abc.Awaitable[tenure.v1.order_pb2.CancelResponse]]:
         """Cancels an order of a gateway account on the word of an operator, without a lease and in any mode, also a stop that its bot must
-        keep. Since 0.5.0.
+        keep.
         """
 
     @abc.abstractmethod
@@ -464,7 +464,7 @@ class OrderServiceServicer(metaclass=abc.ABCMeta):
         context: _ServicerContext,
     ) -> typing.Union[tenure.v1.order_pb2.AcknowledgeOrderResponse, collections.abc.Awaitable[tenure.v1.order_pb2.AcknowledgeOrderResponse]]:
         """Accepts on the word of an operator that no bot knows an unclaimed order, so that its strategy can enter again. Fails with
-        ORDER_STATE if the order is not unclaimed. Since 0.5.0.
+        ORDER_STATE if the order is not unclaimed.
         """
 
     @abc.abstractmethod
@@ -475,7 +475,7 @@ class OrderServiceServicer(metaclass=abc.ABCMeta):
     ) -> typing.Union[tenure.v1.order_pb2.AdoptResponse, collections.abc.Awaitable[tenure.v1.order_pb2.AdoptResponse]]:
         """Gives external or restored orders of a gateway account to a strategy, on the word of an operator: all of them, or none. They
         then count for its position and limits, and its lease can cancel and replace them. Call it with `dry_run` first, and then with
-        the ids of that reply. Needs feature level 7. Since 0.5.0.
+        the ids of that reply.
         """
 
 def add_OrderServiceServicer_to_server(servicer: OrderServiceServicer, server: typing.Union[grpc.Server, grpc.aio.Server]) -> None: ...

@@ -92,7 +92,7 @@ class VenueServiceServicer(object):
 
     def Probe(self, request_iterator, context):
         """Puts the questions of `tenure drill exchange` to a venue that is not live, and answers each in turn. Fails with UNKNOWN_NAME
-        unless the node's file has the account at that venue. Ends after 3 minutes without a question. Since 0.4.0.
+        unless the node's file has the account at that venue. Ends after 3 minutes without a question.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -101,7 +101,7 @@ class VenueServiceServicer(object):
     def Configure(self, request, context):
         """Compares position mode, margin types and leverages of a futures account at the exchange with the desk, and sets the confirmed
         ones to the desk's values. Writes an audit record first. A repeated call changes nothing more. Fails with UNKNOWN_NAME unless the
-        desk and the node's file have the account at that venue, and with INVALID if it is no futures account. Since 0.4.0.
+        desk and the node's file have the account at that venue, and with INVALID if it is no futures account.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
@@ -111,7 +111,7 @@ class VenueServiceServicer(object):
         """Moves funds from the wallet of a futures gateway account to the isolated margin of a strategy's position. Writes an audit record
         before the request, and one with its outcome. Each call is sent to the exchange at most once, and a repeated call adds the amount
         again: after OUTCOME_UNKNOWN or a broken connection, read the position first. Any other error means that nothing was sent. Fails
-        like an exit for the lease, a kill switch and a mode, and like Relay with NOT_LEADER, LIMIT and BREAKER_OPEN. Since 0.5.0.
+        like an exit for the lease, a kill switch and a mode, and like Relay with NOT_LEADER, LIMIT and BREAKER_OPEN.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

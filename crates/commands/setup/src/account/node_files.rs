@@ -75,7 +75,7 @@ pub(super) fn venue_table(exchange: &Exchange) -> String {
     let url = value(&exchange.settings.url);
     let live = if exchange.settings.live { "live = true  # REAL MONEY\n" } else { "" };
 
-    // Nodes of an earlier version refuse the key, so the default is left out.
+    // The default is left out.
     let kind = exchange.settings.kind;
     let kind = if kind == Adapter::default() { String::new() } else { format!("kind = \"{kind}\"\n") };
     format!("\n[venues.{name}]\n{kind}url = {url}\n{live}")

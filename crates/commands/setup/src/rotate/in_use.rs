@@ -100,8 +100,8 @@ fn all_members(statuses: &[v1::StatusResponse]) -> Result<Vec<Node<'_>>> {
             return Err(unknown(&format!("node {name} at {api} does not answer"), &next));
         };
         let Some(records) = &status.safeguards else {
-            let cause = format!("node {name} runs a version before 0.5.0");
-            return Err(unknown(&cause, "tenure upgrade status"));
+            let cause = format!("node {name} does not report the use of its tokens");
+            return Err(unknown(&cause, "tenure status"));
         };
         nodes.push(Node { name, uptime, records });
     }

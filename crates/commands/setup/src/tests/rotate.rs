@@ -296,7 +296,7 @@ fn short_idle_time_spares_running_bot() {
 #[test]
 fn unknown_uses_stop_finish() {
     let causes = [
-        (Condition::Older, "unknown: node b runs a version before 0.5.0; nothing"),
+        (Condition::Older, "unknown: node b does not report the use of its tokens; nothing"),
         (Condition::Down, "unknown: node b at b:7101 does not answer; nothing"),
     ];
     for (condition, cause) in causes {

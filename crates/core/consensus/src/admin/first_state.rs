@@ -64,27 +64,22 @@ impl FirstState {
         Ok(())
     }
 
-    /// Raises this state to `level`, the newest feature level that all founders can read, adds the first
-    /// users, and enforces permissions. Returns the users whose tokens were added.
+    /// Raises this state to the feature level of its founders, unless it has that.
+    pub(super) fn raise(&mut self, level: FeatureLevel, cause: &Audit) -> Result<(), AdminError> {
+        let audit = Box::new(Audit { subject: format!("feature level {level}"), ..cause.clone() });
+        self.apply((self.state.level() < level).then_some(Action::RaiseLevel { level, audit }))
+    }
+
+    /// Adds the first users, and enforces permissions. Returns the users whose tokens were added.
     ///
     /// `remembered` has the tokens of first users that the state's history names. They may have been
     /// revoked, and are not added again. `None` means that the history could not be read.
     pub(super) fn admit(
         &mut self,
         users: &FirstUsers,
-        level: FeatureLevel,
         remembered: Option<&BTreeSet<String>>,
         cause: &Audit,
     ) -> Result<Vec<UserName>, AdminError> {
-        // A founder that does not answer counts as one with the oldest level.
-        if level < users.level_min() {
-            let why = "an initial member does not answer, or its version does not know first users; start or upgrade it, and repeat the command";
-            return Err(AdminError::Refused(why.into()));
-        }
-
-        let audit = Box::new(Audit { subject: format!("feature level {level}"), ..cause.clone() });
-        self.apply([Action::RaiseLevel { level, audit }])?;
-
         let Admission { actions, added } = users.admission(self.state.access(), remembered, cause);
         self.apply(actions)?;
         Ok(added)

@@ -83,11 +83,12 @@ impl Admin {
         let voters = founders.iter().map(|founder| founder.id).collect();
         first.apply([Action::Members { voters, learners: Vec::new() }])?;
 
-        let level = self.level_of(founders).await;
+        let level = self.level_of(founders).await?;
         let cause = self.audit_of_init(String::new(), "the cluster was founded");
+        first.raise(level, &cause)?;
         // A new cluster has no history, so no token of a first user can have been revoked.
         let known_tokens = BTreeSet::new();
-        first.admit(users, level, Some(&known_tokens), &cause)?;
+        first.admit(users, Some(&known_tokens), &cause)?;
         first.apply(users.additions_to_new_cluster(&cause))?;
         first.apply(begin_epoch)?;
 
@@ -108,18 +109,14 @@ impl Admin {
 
         // A node answers other requests of its peers, such as for its feature level, only once it is adopted.
         self.adopt_founders(self.founding_id(None)?, founders).await?;
-        if let Some(begin_epoch) = &begin_epoch
-            && self.level_of(founders).await < wire::required_level(begin_epoch)
-        {
-            return refuse("an initial member runs a version that cannot begin with greater tokens".into());
-        }
+        let level = self.level_of(founders).await?;
 
         // From here on the cluster exists, and the command cannot be repeated.
         let members: BTreeMap<u64, Arc<Contact>> =
             founders.iter().map(|founder| (founder.id.0, Arc::new(founder.contact()))).collect();
         let initialized = self.raft.initialize(members).await;
         initialized.map_err(|error| AdminError::Refused(error.to_string()))?;
-        self.raise_founded(founders).await;
+        self.raise_founded(level).await?;
 
         // Without a first state, the epoch can begin only through the log, once the cluster runs.
         let Some(begin_epoch) = begin_epoch else { return Ok(()) };

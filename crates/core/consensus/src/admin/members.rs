@@ -136,9 +136,8 @@ impl Admin {
         }
     }
 
-    /// Finishes a change of voters whose leader is gone, because the operator might never repeat it. A leader
-    /// before 0.5.0 makes it in two steps, and between them everything needs both majorities (joint
-    /// consensus).
+    /// Finishes a change of voters whose leader is gone, because the operator might never repeat it. An old
+    /// log can end between its two steps, where everything needs both majorities (joint consensus).
     ///
     /// Returns the log id of the joint membership, if there is one. The caller passes it to the next call as
     /// `seen_before`.

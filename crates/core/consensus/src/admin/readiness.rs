@@ -13,7 +13,6 @@ use domain::{AccountId, NodeId};
 use futures_util::future::join_all;
 use openraft::async_runtime::watch::WatchReceiver;
 use tokio::time::{Instant, sleep, timeout};
-use tonic::Code;
 use wire::peer;
 
 use super::Admin;
@@ -52,8 +51,6 @@ pub(crate) struct ExchangeAccess {
     pub(crate) exchanges: Vec<peer::ReachedExchange>,
     /// The gateway accounts for which it has no working key, or the wrong kind of venue.
     pub(crate) unusable_accounts: Vec<String>,
-    /// Whether it fills `unusable_accounts`. A node before 0.5.0 does not.
-    pub(crate) reports_keys: bool,
 }
 
 impl Readiness {
@@ -136,15 +133,12 @@ impl Admin {
                     access: ExchangeAccess {
                         exchanges: answer.exchanges,
                         unusable_accounts: answer.unusable_accounts,
-                        reports_keys: answer.reports_keys,
                     },
                     round_trip: asked_at.elapsed(),
                     sync_time: Duration::from_micros(answer.sync_us),
                     commit_time: answer.commit_us.map(Duration::from_micros),
                 })
             }
-            // The member runs an earlier build, and refuses leadership itself if it has to.
-            Err(status) if status.code() == Code::Unimplemented => Some(Readiness::default()),
             Err(status) => {
                 tracing::debug!(node = %member.id, %status, "a member did not report whether it is ready");
                 None

@@ -20,7 +20,7 @@ use domain::trading::Subject;
 use domain::trading::command::TradingAction;
 use domain::{
     Action, Audit, Checkpoint, Digest, Epoch, EpochShare, FeatureLevel, Image, Members, NodeId, Role, Serial,
-    State, UserName, level,
+    State, UserName,
 };
 use store::LogId;
 
@@ -92,7 +92,7 @@ impl Admin {
 
         // Every founder will receive the state, so each must be able to read its feature level.
         self.adopt_founders(cluster_id, &founders).await?;
-        let level = self.level_of(&founders).await;
+        let level = self.level_of(&founders).await?;
         if level < image.level {
             return refuse(format!(
                 "the backup has feature level {}, which an initial member cannot read",
@@ -113,7 +113,7 @@ impl Admin {
         let users = &self.shared.options.first_users;
         if !users.is_empty() {
             let remembered = self.remembered_first_users(sealed, &first.state).await;
-            first_users_added = first.admit(users, level, remembered.as_ref(), &cause)?;
+            first_users_added = first.admit(users, remembered.as_ref(), &cause)?;
             write_history(sealed, &mut first.state).await?;
         }
 
@@ -124,7 +124,6 @@ impl Admin {
 
         // From here on the cluster exists, and the restore cannot be repeated.
         let leader = self.found_with(first, cluster_id, &founders).await?;
-        self.raise_founded(&founders).await;
         Ok(Restored { leader, serial, history_files_missing, first_users_added, rights_enforced })
     }
 
@@ -169,12 +168,9 @@ fn first_state(
     let refuse = |why: String| AdminError::Refused(why);
     let mut first = FirstState { state: state_for_founders(image, digest, plan)?, id };
 
-    // Only from this level on does a new epoch end the mass cancels and flattens of the backup.
-    if first.state.level() < level::PROTECTION && founders_level >= level::PROTECTION {
-        let audit =
-            Box::new(Audit { subject: format!("feature level {founders_level}"), ..plan.audit.clone() });
-        first.apply([Action::RaiseLevel { level: founders_level, audit }])?;
-    }
+    // The new epoch must begin by the newest rules, which also end the mass cancels and flattens of the
+    // backup.
+    first.raise(founders_level, &plan.audit)?;
 
     // `BeginEpoch` begins the epoch after the one that it names. `EpochShare::ALL` skips no epoch: only the
     // survivors of a recovery divide the epochs among them.

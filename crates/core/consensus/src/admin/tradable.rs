@@ -2,8 +2,7 @@
 //! has named.
 //!
 //! An account is *tradable* at a node if that reaches the account's exchange, has a key that works, and has
-//! the kind of venue that the desk names. Only gateway accounts count. A node before 0.5.0 reports only its
-//! exchanges, so its keys are taken to work, but not to be better than the leader's.
+//! the kind of venue that the desk names. Only gateway accounts count.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -56,20 +55,7 @@ impl Admin {
         ExchangeAccess {
             exchanges: self.shared.exchanges.lock().iter().map(reached).collect(),
             unusable_accounts,
-            reports_keys: true,
         }
-    }
-
-    /// Returns this node's answer for a leader before 0.5.0. That hands over to any node that names an
-    /// exchange, so the answer leaves out each exchange with an unusable account.
-    pub(crate) fn access_by_exchanges(&self) -> ExchangeAccess {
-        let mut access = self.own_access();
-        for (account, venue) in self.gateway_accounts() {
-            if !access.can_use(&account) {
-                access.exchanges.retain(|answer| answer.venue != venue.as_str());
-            }
-        }
-        access
     }
 
     /// Returns the accounts that are not tradable at the node with this answer.
@@ -98,9 +84,7 @@ impl Admin {
         // noticed first.
         self.find_replacement(&untradable_here, |Readiness { access, .. }| {
             possible_gains.iter().any(|(account, venue)| {
-                // A node before 0.5.0 reports no keys. Its key is taken to work only if this node's does.
-                let is_key_known = access.reports_keys || own.can_use(account);
-                is_key_known && access.can_trade(account, venue) && access.has_answer_since(venue, since)
+                access.can_trade(account, venue) && access.has_answer_since(venue, since)
             })
         })
         .await

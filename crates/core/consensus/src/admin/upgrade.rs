@@ -1,8 +1,7 @@
 //! The feature level of the group, which is the newest log format that it may use: asks each member which
 //! build it runs, and raises the level at the end of an upgrade.
 //!
-//! A level is never raised while a member cannot read it, or does not answer. A member that does not support
-//! the request runs the release before levels.
+//! A level is never raised while a member cannot read it, or does not answer.
 //!
 //! If a member blocks the upgrade, the operator gets its name and the next step.
 
@@ -10,7 +9,6 @@ use domain::Audit;
 use domain::{Action, Answer, FeatureLevel};
 use futures_util::future::join_all;
 use tokio::time::timeout;
-use tonic::Code;
 use wire::peer;
 
 use super::Admin;
@@ -47,30 +45,27 @@ impl Admin {
         }
     }
 
-    /// Starts a new group at the newest level that all founders can read. If that fails the group works, and
-    /// an operator can raise its level later.
-    pub(super) async fn raise_founded(&self, founders: &[Member]) {
-        let level = self.level_of(founders).await;
-
-        // A cluster has the oldest level without a record in the log.
-        if !level.is_recorded() {
-            return tracing::info!(feature_level = %level, "the new cluster starts at the oldest feature level");
-        }
-
+    /// Raises a new group to the level of its founders. Until then it serves no client.
+    pub(super) async fn raise_founded(&self, level: FeatureLevel) -> Result<(), AdminError> {
         let actor = format!("node {}", self.shared.node);
-        if let Err(error) = self.raise(level, actor, "init", "the cluster was founded".into()).await {
-            tracing::warn!(%error, "the new cluster may have the oldest feature level: see `tenure upgrade status`");
-        }
+        let raised = self.raise(level, actor, "init", "the cluster was founded".into()).await;
+        raised.map(drop).map_err(|error| {
+            let next = "run `tenure upgrade finish`";
+            AdminError::Refused(format!(
+                "the cluster was initialised, but may not serve yet ({error}): {next}"
+            ))
+        })
     }
 
-    /// Returns the newest level that all founders can read. A founder that does not answer may run any build,
-    /// so the result is then the oldest level.
-    pub(super) async fn level_of(&self, founders: &[Member]) -> FeatureLevel {
+    /// Returns the level of a new group, which is the newest. Fails unless every founder reads it.
+    pub(super) async fn level_of(&self, founders: &[Member]) -> Result<FeatureLevel, AdminError> {
         let upgrade = self.upgrade(founders.to_vec()).await;
-
-        // `None` is less than any level, so a silent founder decides the minimum.
-        let levels = upgrade.members.iter().map(|(_, build)| build.as_ref().map(|build| build.newest_level));
-        levels.min().flatten().unwrap_or_default()
+        match upgrade.blocked() {
+            Some(why) => {
+                Err(AdminError::Refused(format!("{why}; start or upgrade it, and repeat the command")))
+            }
+            None => Ok(upgrade.newest_level()),
+        }
     }
 
     async fn raise(
@@ -118,13 +113,6 @@ impl Admin {
             Ok(response) => {
                 let peer::DescribeBuildResponse { version, newest_level } = response.into_inner();
                 Some(Build { version, newest_level: FeatureLevel(newest_level) })
-            }
-
-            // Only the release before feature levels lacks this request.
-            Err(status) if status.code() == Code::Unimplemented => {
-                let newest_level = FeatureLevel::UNRECORDED;
-                let version = newest_level.first_version().expect("every level that is known has one");
-                Some(Build { version: version.into(), newest_level })
             }
             Err(status) => {
                 tracing::info!(peer = %member.id, %status, "a member did not report which build it runs");
@@ -196,7 +184,8 @@ mod tests {
 
     fn member(id: u64, level: Option<u32>) -> (Member, Option<Build>) {
         let contact = Contact { name: format!("n{id}"), ..Contact::default() };
-        let build = |level| Build { version: format!("0.{level}.0"), newest_level: FeatureLevel(level) };
+        let build =
+            |level| Build { version: format!("0.{}.0", level - 2), newest_level: FeatureLevel(level) };
         (contact.member(NodeId(id), true), level.map(build))
     }
 
@@ -211,25 +200,25 @@ mod tests {
 
     #[test]
     fn finished_upgrade_has_no_next_step() {
-        assert_eq!(upgrade(4, &[(1, Some(4)), (2, Some(4))]).next(), None);
+        assert_eq!(upgrade(9, &[(1, Some(9)), (2, Some(9))]).next(), None);
     }
 
     #[test]
     fn upgraded_members_allow_finish() {
         assert_eq!(
-            upgrade(3, &[(1, Some(4)), (2, Some(4))]).next(),
+            upgrade(8, &[(1, Some(9)), (2, Some(9))]).next(),
             Some("tenure upgrade finish --reason TEXT")
         );
     }
 
     #[test]
     fn silent_and_older_members_block_upgrade() {
-        let mixed = upgrade(3, &[(1, Some(5)), (2, None), (3, Some(4))]);
+        let mixed = upgrade(8, &[(1, Some(9)), (2, None), (3, Some(8))]);
         assert_eq!(
             mixed.blocked().as_deref(),
             Some(
-                "feature level 5 needs every member: node 2 (n2) does not answer; node 3 (n3) runs 0.4.0, which reads \
-                 feature level 4"
+                "feature level 9 needs every member: node 2 (n2) does not answer; node 3 (n3) runs 0.6.0, which reads \
+                 feature level 8"
             )
         );
         assert!(mixed.next().is_some_and(|next| next.starts_with("start or upgrade")));

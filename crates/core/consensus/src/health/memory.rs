@@ -74,7 +74,7 @@ impl MemoryGuard {
         Self { limits: Mutex::new(limits), in_flight_bytes: AtomicUsize::new(0) }
     }
 
-    /// Notes the limits that other nodes have reported. A node before 0.5.0 reports none.
+    /// Notes the limits that other nodes have reported.
     pub(crate) fn update(&self, voters: &BTreeSet<NodeId>, reported: impl Iterator<Item = (NodeId, usize)>) {
         let mut limits = self.limits.lock();
         limits.of_nodes.extend(reported);

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use domain::{Action, Command, level};
+use domain::{Action, Command};
 
 use crate::shared::Shared;
 use crate::write::sequencer::Sequencer;
@@ -16,7 +16,7 @@ pub(crate) async fn record(shared: Arc<Shared>, sequencer: Sequencer) {
         let is_low = shared.space.is_short();
         let is_due = {
             let state = shared.state.read();
-            state.level() >= level::TRADING_HALTS && state.monitor().is_disk_low() != is_low
+            state.level().is_served() && state.monitor().is_disk_low() != is_low
         };
 
         // After a failure the log still differs, so the next round retries.

@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use domain::limits::{CLOCK_STEP_MS, PAUSE_MS_MAX};
-use domain::{Action, ClockReading, Command, level};
+use domain::{Action, ClockReading, Command};
 use tokio::time::{Instant, sleep};
 
 use crate::limits::{WALL_CLOCK_CHECK_INTERVAL, WALL_CLOCK_DRIFT_MS_MAX};
@@ -60,7 +60,7 @@ fn due_reading(shared: &Shared, paused_ms: u64) -> Option<ClockReading> {
     let state = shared.state.read();
     let is_due = match state.monitor().uptime() {
         // The log has no reading yet. The first one must wait until all members can apply it.
-        None => state.level() >= level::RELIABILITY,
+        None => state.level().is_served(),
 
         // The record of this leader's election (its tenure) must be applied first.
         Some(uptime) if uptime.clock.term != stamp.term => false,

@@ -20,7 +20,7 @@ pub(super) fn appends(
     remote: Remote,
     requests: Streaming<AppendRequest>,
 ) -> impl Stream<Item = AppendEntriesRequest<TypeConfig>> + Send + 'static {
-    let incoming = AppendStream { shared, remote, requests, is_first: true, sender: None };
+    let incoming = AppendStream { shared, remote, requests, sender: None };
     stream::unfold(incoming, |mut incoming| async move {
         let Ok(Some(request)) = incoming.requests.message().await else { return None };
 
@@ -41,8 +41,7 @@ struct AppendStream {
     shared: Arc<Shared>,
     remote: Remote,
     requests: Streaming<AppendRequest>,
-    is_first: bool,
-    /// The leader, once the end of the stream would be a sign of its crash.
+    /// The leader, from its first message on. The end of the stream is then a sign of its crash.
     sender: Option<NodeId>,
 }
 
@@ -57,13 +56,7 @@ impl AppendStream {
         let request = convert::append_from_wire(request)?;
         self.shared.signs.heard(from, stored_vote(&request.vote).term, now_ns);
         self.shared.last_batch.lock().note_message(now_ns);
-
-        // Leaders before 0.3.0 end their stream after each heartbeat, so an end after just one means nothing.
-        let is_single_heartbeat = self.is_first && request.entries.is_empty();
-        self.is_first = false;
-        if !is_single_heartbeat {
-            self.sender = Some(from);
-        }
+        self.sender = Some(from);
         Ok(request)
     }
 }

@@ -363,12 +363,7 @@ impl PeerService for Peer {
 
         let disk_low = Some(self.shared.space.is_low(self.shared.node));
 
-        // A sender before 0.5.0 does not read `unusable_accounts`, so this node omits their exchanges.
-        let access = if request.get_ref().reads_keys {
-            self.admin.own_access()
-        } else {
-            self.admin.access_by_exchanges()
-        };
+        let access = self.admin.own_access();
 
         let response = peer::DescribeReadinessResponse {
             unfit,
@@ -381,7 +376,7 @@ impl PeerService for Peer {
             memory_limit_bytes: Some(self.shared.options.memory_limit_bytes as u64),
             exchanges: access.exchanges,
             unusable_accounts: access.unusable_accounts,
-            reports_keys: access.reports_keys,
+            reports_keys: true,
             sync_us: self.shared.outcomes.sync_time().as_micros() as u64,
             commit_us: self.shared.commit_time.get().map(|time| time.as_micros() as u64),
         };

@@ -3,10 +3,10 @@
 //!
 //! It serves `tenure init`, `tenure member`, `tenure leader`, `tenure drain` and `tenure upgrade`. The
 //! operator gets an [`AdminError`]: the reason of a refusal, or that the outcome is unknown. Each proposal
-//! must pass `check_level`; otherwise the client gets the refusal.
+//! must pass `require_level`; otherwise the client gets the refusal.
 
 use domain::Audit;
-use domain::{Action, FeatureLevel, NodeId};
+use domain::{FeatureLevel, NodeId};
 
 use super::Replica;
 use crate::types::Member;
@@ -53,14 +53,15 @@ impl Replica {
         self.shared.options.leads_last
     }
 
-    /// Rejects actions that a node of an older build may be unable to read.
-    pub(super) fn check_level(&self, actions: &[Action]) -> Result<(), ProposeError> {
-        let needed = actions.iter().map(wire::required_level).max().unwrap_or_default();
-
-        // Most actions need only the oldest level, and take no lock of the state here.
-        if needed.is_recorded() && needed > self.shared.state.read().level() {
-            return Err(ProposeError::LevelTooLow { needed });
+    /// Fails unless the cluster has a feature level.
+    pub async fn require_level(&self, needed: FeatureLevel) -> Result<(), ProposeError> {
+        if needed <= self.local().level() {
+            return Ok(());
         }
-        Ok(())
+
+        // Another node may just have raised the level.
+        let reading = self.read().await.map_err(|_| ProposeError::NoQuorum)?;
+        let level = reading.state().level();
+        if needed <= level { Ok(()) } else { Err(ProposeError::LevelTooLow { needed }) }
     }
 }

@@ -38,8 +38,7 @@ impl Replica {
 
     /// Proposes an action until the log has it, however long there is no quorum. Trading stays halted here
     /// until then. Under the client's id the action does not run again if the client has repeated it at
-    /// another node. Below feature level 7 the log remembers that id only for
-    /// [`CLIENT_OUTCOME_MS`](domain::limits::CLIENT_OUTCOME_MS).
+    /// another node.
     pub fn log_later(&self, request: Option<ClientRequest>, action: Action, halt: LocalHalt) {
         let shared = self.shared.clone();
         let router = self.router.clone();

@@ -85,7 +85,7 @@ impl Replica {
     }
 
     async fn propose_with(&self, actions: Vec<Action>, deduplication: Deduplication) -> Results {
-        if let Err(error) = self.admit(&actions) {
+        if let Err(error) = self.admit(&actions).await {
             return vec![Err(error); actions.len()];
         }
 
@@ -150,7 +150,7 @@ impl Replica {
     /// runs once. Another request under that id is refused.
     pub async fn propose_as(&self, request: ClientRequest, action: Action) -> Result<Outcome, ProposeError> {
         let actions = std::slice::from_ref(&action);
-        self.admit(actions)?;
+        self.admit(actions).await?;
         // The first `?` is for the whole call, the second for the only action. The memory stays reserved
         // until the answer.
         let _reservation =
@@ -202,7 +202,7 @@ impl Replica {
 
     /// Refuses the whole batch if this node cannot propose it now. These checks cannot be part of `apply`,
     /// which must compute the same result on every node.
-    fn admit(&self, actions: &[Action]) -> Result<(), ProposeError> {
+    async fn admit(&self, actions: &[Action]) -> Result<(), ProposeError> {
         let variable_bytes: usize = actions.iter().map(Action::bytes).sum();
         if variable_bytes + COMMAND_FIXED_BYTES * actions.len() > BATCH_BYTES_MAX {
             return Err(ProposeError::TooLarge);
@@ -215,7 +215,6 @@ impl Replica {
         if self.shared.local_halts.forbid(actions) {
             return Err(ProposeError::NoQuorum);
         }
-        self.check_level(actions)?;
 
         // A node that reaches no leader refuses at once. Only commands that stop trading wait for one, if
         // this node has a cluster to wait for.
@@ -224,7 +223,7 @@ impl Replica {
             self.shared.metrics.proposals_refused.add(actions.len() as u64);
             return Err(ProposeError::NoQuorum);
         }
-        Ok(())
+        self.require_level(actions.iter().map(wire::required_level).max().unwrap_or_default()).await
     }
 
     /// Returns a linearizable read of the state. It waits for a quorum round that began after this call, and

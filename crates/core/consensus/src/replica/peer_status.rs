@@ -9,23 +9,13 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use prost::Message;
 use tokio::time::timeout;
-use tonic::Code;
 use wire::{peer, v1};
 
 use super::Replica;
-use crate::Build;
 use crate::limits::STATUS_WAIT;
 use crate::peer::ConnectionPurpose;
 use crate::shared::{IncidentSource, StatusSource};
 use crate::types::Member;
-
-/// The answer from the peer address of a member.
-pub enum PeerStatus {
-    /// The full status. It can be that of another node or cluster, if the address is wrong.
-    Whole(Box<v1::StatusResponse>),
-    /// A version before 0.3.0 reports only its build to a peer.
-    Older(Member, Build),
-}
 
 impl Replica {
     /// Sets the source of the answers to other nodes, for as long as the caller keeps it. The first call
@@ -34,8 +24,9 @@ impl Replica {
         let _ = self.shared.status_source.set(Arc::downgrade(source));
     }
 
-    /// Asks all other members at once. Each makes a quorum round of at most `quorum_wait`.
-    pub async fn peer_statuses(&self, quorum_wait: Duration) -> Vec<PeerStatus> {
+    /// Asks all other members at once. Each makes a quorum round of at most `quorum_wait`. A status can be
+    /// that of another node or cluster, if an address is wrong.
+    pub async fn peer_statuses(&self, quorum_wait: Duration) -> Vec<v1::StatusResponse> {
         let others = self.members().into_iter().filter(|member| member.id != self.shared.node);
         let ask = |member| timeout(quorum_wait + STATUS_WAIT, self.status_at(member, quorum_wait));
         let answers = join_all(others.map(ask)).await;
@@ -69,19 +60,14 @@ impl Replica {
         Some(answer.into_inner().incidents.into())
     }
 
-    async fn status_at(&self, member: Member, quorum_wait: Duration) -> Option<PeerStatus> {
+    async fn status_at(&self, member: Member, quorum_wait: Duration) -> Option<v1::StatusResponse> {
         let mut client =
             self.shared.channels.client(member.id, &member.peer, ConnectionPurpose::Commands).ok()?;
         let route = Some(self.shared.route(member.id.0));
         let quorum_wait_ms = u32::try_from(quorum_wait.as_millis()).unwrap_or(u32::MAX);
 
-        match client.describe_status(peer::DescribeStatusRequest { route, quorum_wait_ms }).await {
-            Ok(answer) => Message::decode(answer.into_inner().status).ok().map(PeerStatus::Whole),
-            Err(status) if status.code() == Code::Unimplemented => {
-                let build = self.admin.ask_build(&member).await?;
-                Some(PeerStatus::Older(member, build))
-            }
-            Err(_) => None,
-        }
+        let answer =
+            client.describe_status(peer::DescribeStatusRequest { route, quorum_wait_ms }).await.ok()?;
+        Message::decode(answer.into_inner().status).ok()
     }
 }

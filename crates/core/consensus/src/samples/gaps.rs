@@ -30,7 +30,6 @@ pub(crate) async fn fill_gaps(shared: Arc<Shared>) {
 }
 
 /// Asks a member for the missing steps. Returns `None` if nothing is missing, or the member does not answer.
-/// A member before 0.4.0 never does.
 async fn fetch(shared: &Shared, member: Member, now_ms: i64) -> Option<peer::SampledSteps> {
     let missing = shared.samples.missing(now_ms);
     if missing.is_empty() {

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use domain::desk::books;
 use domain::limits::VALID_MS;
 use domain::orders::command::OrderAction;
-use domain::{Action, Command, Fingerprint, IdempotencyKey, RequestId, level};
+use domain::{Action, Command, Fingerprint, IdempotencyKey, RequestId};
 
 use crate::shared::Shared;
 
@@ -69,9 +69,9 @@ impl ClientRequest {
         let state = shared.state.read();
         let valid_until = state.now().plus_ms(VALID_MS);
 
-        // The fingerprint lets the state refuse another request under the same id. A node of an older version
-        // would ignore it, and compute another state.
-        let fingerprint = (state.level() >= level::FINGERPRINTS).then_some(self.fingerprint);
+        // The fingerprint lets the state refuse another request under the same id. The log of an unfinished
+        // upgrade must stay readable for its release, which may know none.
+        let fingerprint = state.level().is_served().then_some(self.fingerprint);
         Command {
             once: Some(IdempotencyKey { id: RequestId::Client(self.id), valid_until, fingerprint }),
             action,

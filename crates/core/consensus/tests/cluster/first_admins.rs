@@ -169,9 +169,9 @@ async fn founders_with_other_admins_are_refused() {
 async fn older_founder_is_refused() {
     let mut cluster = started().await;
     cluster.kill(3).await;
-    cluster.levels.insert(3, FeatureLevel(5));
+    cluster.levels.insert(3, FeatureLevel::OLDEST_SERVED);
     cluster.start(3).await;
-    assert!(init(&cluster).await.unwrap_err().to_string().contains("does not know first users"));
+    assert!(init(&cluster).await.unwrap_err().to_string().contains("node 3 (node3) runs test, which reads"));
 }
 
 #[tokio::test(start_paused = true)]
@@ -179,10 +179,10 @@ async fn first_user_gets_its_role() {
     let mut cluster = started_with(with_backup_role(2)).await;
     assert_eq!(roles(&cluster), [Role::Admin, Role::Backup], "before init");
 
-    // Node 3 first has the same tokens for two admins, and then a version without the role.
+    // Node 3 first has the same tokens for two admins, and then an older version.
     for (users, level, cause) in [
         (first_admins(&ADMINS), FeatureLevel::NEWEST, "in its config file differs"),
-        (with_backup_role(2), FeatureLevel(6), "its version does not know"),
+        (with_backup_role(2), FeatureLevel::OLDEST_SERVED, "needs every member"),
     ] {
         cluster.kill(3).await;
         cluster.first_users = users;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use domain::{Action, FeatureLevel, Outage, OutageCause};
+use domain::{Action, Outage, OutageCause};
 use testing::cluster::{Cluster, key};
 use tokio::time::{Instant, sleep};
 
@@ -155,13 +155,4 @@ async fn idle_group_records_nothing_more() {
     sleep(Duration::from_secs(10)).await;
     assert_eq!(cluster.replica(leader).local().monitor().uptime(), before.as_ref());
     assert!(before.is_some_and(|uptime| uptime.outages.is_empty()));
-}
-
-#[tokio::test(start_paused = true)]
-async fn level_4_records_no_outages() {
-    let mut cluster = Cluster::new();
-    cluster.levels.insert(1, FeatureLevel(4));
-    cluster.found(3).await;
-    sleep(SETTLE).await;
-    assert_eq!(cluster.replica(cluster.leader().await).local().monitor().uptime(), None);
 }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use domain::{Action, Answer, FeatureLevel, Outcome, Refusal};
+use domain::{Action, Answer, Outcome, Refusal};
 use testing::cluster::{Cluster, client_request, key};
 use tokio::time::sleep;
 
@@ -52,32 +52,6 @@ async fn binding_survives_snapshot_and_failover() {
         assert_eq!((again.repeated, again.made), (true, first.made));
     }
     cluster.agree().await;
-}
-
-#[tokio::test(start_paused = true)]
-async fn retry_spans_raise_of_level() {
-    let mut cluster = Cluster::new();
-    cluster.levels = [(3, FeatureLevel(5))].into();
-    cluster.found(3).await;
-    cluster.agree().await;
-
-    let first = acquire_as(&cluster, 1, "a").await;
-    let stored = cluster.replica(1).read().await.expect("a quorum").state().image().outcomes;
-    assert!(
-        stored.iter().all(|(_, row)| row.fingerprint.is_none()),
-        "an older node would compute another state"
-    );
-
-    cluster.stop(3).await;
-    cluster.levels.clear();
-    cluster.start(3).await;
-    cluster.leader().await;
-    cluster.agree().await;
-    cluster.replica(1).finish_upgrade("ops".into(), "a test".into()).await.expect("all nodes are new");
-    cluster.agree().await;
-
-    let again = acquire_as(&cluster, 2, "a").await;
-    assert_eq!((again.repeated, again.made), (true, first.made));
 }
 
 #[tokio::test(start_paused = true)]

@@ -2,12 +2,12 @@
 
 use std::time::Duration;
 
-use consensus::AdminError;
+use consensus::{AdminError, ProposeError};
 use domain::{Action, FeatureLevel};
 use testing::cluster::Cluster;
 use tokio::time::{sleep, timeout};
 
-const OLD: FeatureLevel = FeatureLevel::UNRECORDED;
+const OLD: FeatureLevel = FeatureLevel::OLDEST_SERVED;
 const NEWEST: FeatureLevel = FeatureLevel::NEWEST;
 
 fn level(cluster: &Cluster, id: u64) -> FeatureLevel {
@@ -19,27 +19,37 @@ async fn finish(cluster: &Cluster, at: u64) -> Result<FeatureLevel, AdminError> 
 }
 
 #[tokio::test(start_paused = true)]
-async fn new_group_starts_at_newest_common_level() {
-    for (levels, expected) in [(vec![], NEWEST), (vec![(3, OLD)], OLD)] {
+async fn new_group_starts_at_newest_level() {
+    let cluster = Cluster::founded(3).await;
+    cluster.agree().await;
+    assert_eq!([1, 2, 3].map(|id| level(&cluster, id)), [NEWEST; 3]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn unserved_level_takes_writes_only_after_finish() {
+    for old in FeatureLevel::UNRECORDED.0 + 1..OLD.0 {
         let mut cluster = Cluster::new();
-        cluster.levels = levels.into_iter().collect();
+        cluster.levels = (1..=3).map(|id| (id, FeatureLevel(old))).collect();
         cluster.found(3).await;
-        cluster.agree().await;
-        assert_eq!([1, 2, 3].map(|id| level(&cluster, id)), [expected; 3]);
+        cluster.levels.clear();
+        for id in 1..=3 {
+            cluster.stop(id).await;
+            cluster.start(id).await;
+            cluster.leader().await;
+        }
+
+        let write = async || cluster.replica(1).propose(vec![Action::FlushScripts]).await.remove(0);
+        assert_eq!(write().await, Err(ProposeError::LevelTooLow { needed: OLD }));
+        assert_eq!(finish(&cluster, 2).await, Ok(NEWEST));
+        assert!(write().await.is_ok(), "node 1 takes writes even before it has heard of the raise");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn level_waits_for_last_upgraded_node() {
-    for old in OLD.0..NEWEST.0 {
-        upgrade_from(FeatureLevel(old)).await;
-    }
-}
-
-async fn upgrade_from(old: FeatureLevel) {
     let mut cluster = Cluster::new();
     cluster.snapshot_entries = 20;
-    cluster.levels = (1..=3).map(|id| (id, old)).collect();
+    cluster.levels = (1..=3).map(|id| (id, OLD)).collect();
     cluster.found(3).await;
     for id in [1, 2] {
         cluster.stop(id).await;
@@ -50,7 +60,7 @@ async fn upgrade_from(old: FeatureLevel) {
     }
     let refused = finish(&cluster, 1).await.expect_err("a node is old");
     assert!(
-        refused.to_string().contains(&format!("node 3 (node3) runs test, which reads feature level {old}")),
+        refused.to_string().contains(&format!("node 3 (node3) runs test, which reads feature level {OLD}")),
         "{refused}"
     );
 
@@ -58,7 +68,7 @@ async fn upgrade_from(old: FeatureLevel) {
     cluster.leader().await;
     let refused = finish(&cluster, 1).await.expect_err("a node is down");
     assert!(refused.to_string().contains("node 3 (node3) does not answer"), "{refused}");
-    assert_eq!(level(&cluster, 1), old);
+    assert_eq!(level(&cluster, 1), OLD);
 
     cluster.levels.remove(&3);
     cluster.start(3).await;

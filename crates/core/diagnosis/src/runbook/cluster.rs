@@ -95,8 +95,9 @@ pub(super) const RUNBOOKS: &[Runbook] = &[
     },
     Runbook {
         code: "upgrade_unfinished",
-        severity: "warning",
-        meaning: "All nodes run the new version, but its new functions are still switched off.",
+        severity: "warning; critical if a version was skipped",
+        meaning: "All nodes run the new version, but its new functions are still switched off. If the cluster \
+                  has skipped a version, it refuses all writes and orders until then.",
         steps: &[
             "Read in `tenure upgrade plan` what will change for your desk.",
             "When you no longer want to go back, run `tenure upgrade finish --reason WHY`. That cannot be \

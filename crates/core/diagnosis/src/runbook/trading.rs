@@ -110,17 +110,6 @@ pub(super) const RUNBOOKS: &[Runbook] = &[
         manual: "monitoring.md#halts-of-trading",
     },
     Runbook {
-        code: "orders_not_sent",
-        severity: "warning",
-        meaning: "The leader sends no orders of an account, and the cluster's feature level is too low to \
-                  record why.",
-        steps: &[
-            "Read the cause in the leader's log, or in `tenure venue check`. Finish the upgrade, so that \
-             the status names it next time.",
-        ],
-        manual: "upgrading.md#finish-the-upgrade",
-    },
-    Runbook {
         code: "orders_unresolved",
         severity: "warning",
         meaning: "An account has orders whose outcome is unknown. Limits count each as if it were filled.",

@@ -16,7 +16,7 @@ use crate::orders::intent::{OrderType, PositionSide, Side, TimeInForce};
 use crate::orders::reason::{Fault, Field, Reason};
 pub use crate::orders::text::Text;
 use crate::words::words;
-use crate::{AccountId, Decimal, ExternalClientId, FeatureLevel, Serial, Symbol, VenueOrderId, level};
+use crate::{AccountId, Decimal, ExternalClientId, Serial, Symbol, VenueOrderId};
 
 /// A *report* is one fact about one order, such as its status or some of its trades, from the venue or a bot.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -181,32 +181,6 @@ pub enum CancelOutcome {
 }
 
 impl Report {
-    /// Drops the fields that the log cannot hold at this feature level, the version of the rules that all
-    /// nodes support.
-    pub fn fit_to(&mut self, level: FeatureLevel) {
-        if level < level::PROTECTION
-            && let Some(terms) = &mut self.terms
-        {
-            terms.conditions = Conditions::default();
-        }
-
-        if level < level::ADOPTION {
-            self.client_id = None;
-        }
-
-        if level < level::REUSED_IDS {
-            self.created_ms = None;
-        }
-
-        if level < level::QUOTE_QUANTITIES
-            && let Fact::Trades(trades) = &mut self.fact
-        {
-            for (_, fill) in trades {
-                fill.quote_quantity = None;
-            }
-        }
-    }
-
     /// Returns every invalid field of the report, whatever order it is about.
     pub fn faults(&self) -> Vec<Reason> {
         let mut faults = Vec::new();

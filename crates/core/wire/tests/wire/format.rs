@@ -170,6 +170,24 @@ pub(crate) fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
+/// Fails unless `encoded` has the lines of a golden file. An entry there has the format of its release, and
+/// must decode. This build can give it a newer format, so that number is not compared.
+pub(crate) fn assert_golden(encoded: &str, golden: &str) {
+    assert_eq!(encoded.lines().count(), golden.lines().count(), "the encoding has changed:\n{encoded}");
+    for (encoded, golden) in encoded.lines().zip(golden.lines()).filter(|(encoded, golden)| encoded != golden)
+    {
+        let digits = golden.rsplit(' ').next().unwrap_or_default();
+        let byte_at = |at| u8::from_str_radix(&digits[at..at + 2], 16).expect("the file is hexadecimal");
+        let stored = Vec::from_iter((0..digits.len()).step_by(2).map(byte_at));
+        let payload = wire::decode_payload(&stored).unwrap_or_else(|error| panic!("{golden}: {error}"));
+
+        // The first two bytes of an entry are its format.
+        let written = wire::encode_payload(&payload);
+        assert_eq!(written[2..], stored[2..], "{golden}");
+        assert_eq!(encoded, golden.replace(digits, &hex(&written)));
+    }
+}
+
 /// Returns the line of a golden file for a log entry with this one action, which has no request id.
 pub(crate) fn entry_line(name: &str, action: Action) -> String {
     let entry = wire::encode_payload(&batch(vec![Command::harmless(action)]));
@@ -192,7 +210,7 @@ fn encoding_is_stable() {
     let image = image();
     encoded.push_str(&state_lines(&image, Digest(0xab)));
     encoded.push_str(&format!("audit-record {}\n", hex(&wire::encode_history_record(&image.tail[0]))));
-    assert_eq!(encoded, include_str!("format_1.txt"), "the encoding has changed:\n{encoded}");
+    assert_golden(&encoded, include_str!("format_1.txt"));
 }
 
 /// Covers what version 2 adds, apart from collections: transactions, copies, messages and scripts.
@@ -236,7 +254,7 @@ fn encoding_of_version_2_is_stable() {
     encoded.push_str(&entry_line("load-script", Action::LoadScript(Script::new(*b"s"))));
     encoded.push_str(&entry_line("flush-scripts", Action::FlushScripts));
     encoded.push_str(&state_lines(&image, Digest(0xab)));
-    assert_eq!(encoded, include_str!("format_2.txt"), "the encoding has changed:\n{encoded}");
+    assert_golden(&encoded, include_str!("format_2.txt"));
 }
 
 /// Returns one example of each change of a hash, a list, a set and a sorted set, with its name in the golden
@@ -340,5 +358,5 @@ fn encoding_of_collections_is_stable() {
         encoded.push_str(&entry_line(name, action));
     }
     encoded.push_str(&state_lines(&image, Digest(0xab)));
-    assert_eq!(encoded, include_str!("format_2_elements.txt"), "the encoding has changed:\n{encoded}");
+    assert_golden(&encoded, include_str!("format_2_elements.txt"));
 }

@@ -20,14 +20,14 @@ use domain::trading::configuration::{Day, Draft, Problem, Revision};
 use domain::trading::scope::Subject;
 use domain::trading::switch::SwitchResult;
 use domain::{
-    Action, Alteration, Answer, Command, Decimal, Digest, Epoch, HistoryEvent, HistoryRecord, Image, Key,
-    LogTime, Made, RequestId, Serial, Token,
+    Action, Answer, Decimal, Digest, Epoch, HistoryEvent, HistoryRecord, Image, LogTime, Made, RequestId,
+    Serial, Token,
 };
 use prost::Message;
-use wire::{Payload, log};
+use wire::log;
 
 use crate::desk;
-use crate::format::{batch, entry_line, hex, state_lines};
+use crate::format::{entry_line, hex, state_lines};
 
 fn submit() -> Submit {
     Submit {
@@ -287,35 +287,5 @@ fn version_3_encoding_is_unchanged() {
         let record = HistoryRecord { serial: Serial(9), term: 2, time: LogTime::from_ms(1), event };
         encoded.push_str(&format!("order-record {}\n", hex(&wire::encode_history_record(&record))));
     }
-    assert_eq!(encoded, include_str!("format_3.txt"), "the encoding has changed:\n{encoded}");
-}
-
-/// An entry has the version of its newest command, also inside a transaction: 1 for keys, 2 for elements and
-/// transactions, and 3 for orders and trading.
-#[test]
-fn entry_uses_oldest_possible_version() {
-    let take = || Action::Take { key: Key::new(1, *b"k") };
-    let trim = Alteration::List(domain::ListChange::Trim { start: 0, stop: 1 });
-    let alter = || Action::Alter { key: Key::new(1, *b"k"), alteration: trim.clone() };
-    let order = || Action::Order(Box::new(OrderAction::Report(report(Fact::Absent))));
-    let roll = || Action::Trading(Box::new(TradingAction::RollDay(Day(1))));
-    let transaction = |actions| Action::Transaction { guards: vec![], actions };
-    let version = |payload: Payload| log::Entry::decode(wire::encode_payload(&payload)).unwrap().version;
-
-    assert_eq!(version(Payload::Blank), 1);
-    assert_eq!(version(Payload::Membership(log::Membership::default())), 1);
-    for (actions, expected) in [
-        (vec![], 1),
-        (vec![take()], 1),
-        (vec![take(), alter()], 2),
-        (vec![transaction(vec![])], 2),
-        (vec![transaction(vec![take(), alter()])], 2),
-        (vec![order()], 3),
-        (vec![roll()], 3),
-        (vec![take(), roll(), alter()], 3),
-        (vec![transaction(vec![take(), order()])], 3),
-    ] {
-        let commands = actions.into_iter().map(Command::harmless).collect();
-        assert_eq!(version(batch(commands)), expected);
-    }
+    crate::format::assert_golden(&encoded, include_str!("format_3.txt"));
 }

@@ -19,7 +19,7 @@ use domain::{
     FeatureLevel, Image, LeasePrefix, LogTime, PasswordHash, Rights, RightsChange, Role, Serial, TermClock,
     TokenHash, User, UserName, WallClockOffset,
 };
-use wire::{FORMAT_VERSION, required_level};
+use wire::FORMAT_VERSION;
 
 use crate::desk::{self, audit, name, number};
 use crate::format::{batch, entry_line, hex, state_lines};
@@ -103,7 +103,7 @@ fn version_4_encoding_is_unchanged() {
     encoded.push_str(&state_lines(&image, Digest(0xab)));
 
     encoded.push_str(&entry_line("begin-epoch", begin_epoch()));
-    assert_eq!(encoded, include_str!("format_4.txt"), "the encoding has changed:\n{encoded}");
+    crate::format::assert_golden(&encoded, include_str!("format_4.txt"));
 }
 
 /// Returns a user with a token, each with everything that it can have.
@@ -147,13 +147,12 @@ fn encoding_of_users_is_unchanged() {
     let mut encoded = String::new();
     for action in access_actions() {
         let action = Action::Access(Box::new(action));
-        assert_eq!(required_level(&action), FeatureLevel(4));
         encoded
             .push_str(&format!("{}\n", hex(&wire::encode_payload(&batch(vec![Command::harmless(action)])))));
     }
     let image = Image { level: FeatureLevel(4), access: Arc::new(access()), ..Image::default() };
     encoded.push_str(&state_lines(&image, Digest(0xab)));
-    assert_eq!(encoded, include_str!("format_4_users.txt"), "the encoding has changed:\n{encoded}");
+    crate::format::assert_golden(&encoded, include_str!("format_4_users.txt"));
 }
 
 /// An older build must stop at the entry that raises the level. Here this build is the older one.
@@ -162,20 +161,4 @@ fn raise_has_the_format_of_its_level() {
     let entry = wire::encode_payload(&batch(vec![Command::harmless(raise_level(FORMAT_VERSION + 1))]));
     let refused = wire::decode_payload(&entry).unwrap_err();
     assert!(matches!(refused, wire::DecodeError::NewerFormat { found, .. } if found == FORMAT_VERSION + 1));
-}
-
-/// `UNRECORDED` is the level of a group that has never raised it. The command that raises it must be allowed
-/// there too.
-#[test]
-fn released_commands_need_no_recorded_level() {
-    assert_eq!(required_level(&Action::FlushScripts), FeatureLevel::UNRECORDED);
-    assert_eq!(required_level(&raise_level(4)), FeatureLevel::UNRECORDED);
-}
-
-#[test]
-fn newer_records_need_raised_level() {
-    assert_eq!(required_level(&turn_breaker()), FeatureLevel(4));
-    assert_eq!(required_level(&record_ledger(LedgerEntry::Number(name("7")))), FeatureLevel(4));
-    assert_eq!(required_level(&record_price()), FeatureLevel(4));
-    assert_eq!(required_level(&begin_epoch()), FeatureLevel(4));
 }

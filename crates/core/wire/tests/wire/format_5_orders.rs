@@ -16,7 +16,6 @@ use domain::orders::{Contradiction, Evidence, Fact, Fill, Intent, Order, Report}
 use domain::trading::command::TradingAction;
 use domain::trading::{Draft, LedgerEntry, MarketPrice, Subject};
 use domain::{Action, Command, FeatureLevel, Image};
-use wire::required_level;
 
 use crate::desk::{self, audit, name, number};
 use crate::format::{batch, entry_line, state_lines};
@@ -46,14 +45,13 @@ fn encoding_and_digest_are_unchanged() {
         ("resolve", OrderAction::Resolve { order: desk::order().id, audit: audit() }),
     ] {
         let action = Action::Order(Box::new(action));
-        assert_eq!(required_level(&action), FeatureLevel(5));
         encoded.push_str(&entry_line(kind, action));
     }
 
     let image =
         Image { level: FeatureLevel(5), orders: vec![Arc::new(resolved_order())], ..Image::default() };
     encoded.push_str(&state_lines(&image, resolved_order().digest()));
-    assert_eq!(encoded, include_str!("format_5_orders.txt"), "the encoding has changed:\n{encoded}");
+    crate::format::assert_golden(&encoded, include_str!("format_5_orders.txt"));
 }
 
 /// Returns an order command for each place that has a symbol or an asset, with the name `text` in that place.
@@ -100,16 +98,13 @@ fn trading_naming(text: &str) -> [TradingAction; 10] {
     ]
 }
 
-/// The same commands stay below level 5 with an ASCII name, and need it with a Chinese one. Both survive a
-/// round trip.
 #[test]
-fn names_beyond_ascii_need_level_5() {
+fn names_beyond_ascii_survive_round_trip() {
     for text in ["COIN", "币安"] {
         let orders = orders_naming(text).map(|action| Action::Order(Box::new(action)));
         let transaction = Action::Transaction { guards: vec![], actions: orders.to_vec() };
         let trading = trading_naming(text).map(|action| Action::Trading(Box::new(action)));
         for action in orders.into_iter().chain(trading).chain([transaction]) {
-            assert_eq!(required_level(&action) < FeatureLevel(5), text.is_ascii(), "{action:?}");
             let payload = batch(vec![Command::harmless(action)]);
             assert_eq!(wire::decode_payload(&wire::encode_payload(&payload)).unwrap(), payload);
         }

@@ -13,7 +13,6 @@ use domain::{
     Action, Changes, ClockReading, Digest, FeatureLevel, Image, Job, JobKind, NodeId, Outage, OutageCause,
     Reliability, SilenceScope, TermClock, Uptime, WallClockOffset,
 };
-use wire::required_level;
 
 use crate::any::digest_of;
 use crate::desk::audit;
@@ -51,7 +50,6 @@ fn encoding_and_digest_are_unchanged() {
         ("clock", Action::RecordClock(Box::new(reading))),
         ("job", Action::RecordJob { job: Box::new(job(JobKind::RestoreDrill, "s")), audit: Some(audit()) }),
     ] {
-        assert_eq!(required_level(&action), FeatureLevel(5));
         encoded.push_str(&entry_line(kind, action));
     }
 
@@ -60,7 +58,7 @@ fn encoding_and_digest_are_unchanged() {
         "s",
     );
     encoded.push_str(&state_lines(&image, digest_of(&image)));
-    assert_eq!(encoded, include_str!("format_5_reliability.txt"), "the encoding has changed:\n{encoded}");
+    crate::format::assert_golden(&encoded, include_str!("format_5_reliability.txt"));
 }
 
 /// These records are not split into parts. So with the most outages and silences, and the longest texts, they

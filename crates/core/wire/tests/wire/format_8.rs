@@ -1,9 +1,15 @@
-//! Format 8: the commands on the journal, on stand-in stops, on suspensions and on elections.
+//! The formats that this build writes, and the levels that they need.
 
 use domain::orders::command::{OrderAction, StandIn};
-use domain::{Action, Command, FeatureLevel, LogTime, Stamp};
+use domain::trading::Subject;
+use domain::trading::command::TradingAction;
+use domain::{Action, Command, FeatureLevel, Key, LogTime, Stamp};
 use proptest::prelude::*;
-use wire::{Payload, decode_payload, encode_payload, required_level};
+use prost::Message;
+use wire::{Payload, decode_payload, encode_payload, log, required_level};
+
+use crate::desk::audit;
+use crate::format::batch;
 
 fn new_action() -> impl Strategy<Value = Action> {
     let stand_in = (crate::any::trading::position_key(), any::<Option<i64>>())
@@ -16,7 +22,33 @@ fn new_action() -> impl Strategy<Value = Action> {
     ]
 }
 
+/// The releases before this one must be able to read a cluster that has not finished its upgrade.
+#[test]
+fn unserved_levels_take_only_upkeep_and_kill_switch() {
+    let switch = TradingAction::SetKillSwitch { subject: Subject::All, engaged: true, audit: audit() };
+    for (action, format) in [
+        (Action::Tick, 1),
+        (Action::Checkpoint, 1),
+        (Action::Audit(audit()), 1),
+        (Action::Trading(Box::new(switch)), 3),
+        (Action::FlushScripts, FeatureLevel::OLDEST_SERVED.0),
+        (Action::Take { key: Key::new(0, *b"k") }, FeatureLevel::OLDEST_SERVED.0),
+    ] {
+        assert_eq!(required_level(&action), FeatureLevel(format.max(3)), "{action:?}");
+        let entry = encode_payload(&batch(vec![Command::harmless(action)]));
+        assert_eq!(log::Entry::decode(entry).unwrap().version, format);
+    }
+}
+
 proptest! {
+    #[test]
+    fn futures_commands_round_trip(
+        action in prop_oneof![crate::any::futures::action(), crate::any::futures::protecting_action()]
+    ) {
+        let batch = batch(vec![Command::harmless(action)]);
+        prop_assert_eq!(decode_payload(&encode_payload(&batch)), Ok(batch));
+    }
+
     #[test]
     fn new_commands_round_trip(action in new_action()) {
         prop_assert_eq!(required_level(&action), FeatureLevel(8));

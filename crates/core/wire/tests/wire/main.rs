@@ -10,8 +10,6 @@ mod format_3;
 mod format_4;
 mod format_5_orders;
 mod format_5_reliability;
-mod format_6;
-mod format_7;
 mod format_8;
 mod history_file;
 mod long_rows;

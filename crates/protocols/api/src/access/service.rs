@@ -8,7 +8,7 @@ use consensus::{ChainCheck, Replica};
 use domain::access::Issuer;
 use domain::{
     Access, AccessAction, AccessAnswer, AccessToken, Action, Answer, Audit, Credential, Role, Serial,
-    UserName, level,
+    UserName,
 };
 use tonic::{Request, Response, Status};
 use wire::Method;
@@ -86,12 +86,8 @@ impl AccessControl {
         Box::new(Audit { wall_ms, actor, action, subject: String::new(), reason: text })
     }
 
-    /// Returns the caller as the issuer of a token: `None` without a login, and while the log cannot record
-    /// an issuer.
+    /// Returns the caller as the issuer of a token; `None` without a login.
     fn issuer(&self) -> Option<Issuer> {
-        if self.replica.local().level() < level::LEAST_PRIVILEGE {
-            return None;
-        }
         self.gate.access().issuer(&Caller::current().login?.user)
     }
 

@@ -86,7 +86,7 @@ pub(super) async fn visit_all<T>(replica: &Replica, items: &[T], mut visit: impl
 }
 
 impl DeskFigures {
-    /// Reads the figures of sorted positions. Below the feature level that counts profits there are none.
+    /// Reads the figures of sorted positions. A log that is too old to count profits has none.
     pub(super) async fn read(replica: &Replica, keys: &[PositionKey]) -> Self {
         let mut figures = Self::default();
         if replica.local().level() < level::POSITIONS {

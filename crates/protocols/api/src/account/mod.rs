@@ -17,7 +17,7 @@ use domain::trading::command::{TradingAction, TradingAnswer};
 use domain::trading::journal::command::Selection;
 use domain::trading::journal::{Books, JournalAction};
 use domain::trading::{PositionKey, SwitchResult};
-use domain::{AccountId, Audit, Serial, State, level};
+use domain::{AccountId, Audit, Serial, State};
 use tonic::{Request, Response, Status};
 use wire::Method;
 use wire::v1::{self, account_service_server::AccountService};
@@ -26,7 +26,7 @@ use self::selection::{Search, Selected};
 use crate::call::{has_applied, propose_trading, read_state, reused_request_id};
 use crate::cluster::WallClock;
 use crate::faults::RequestErrors;
-use crate::refusal::{Cause, Reason, from_read};
+use crate::refusal::{Reason, from_read};
 use crate::risk::named;
 use crate::write_id::WriteId;
 
@@ -106,19 +106,8 @@ fn followed<'a>(state: &'a State, wanted: Option<&AccountId>) -> Result<Vec<&'a 
     }
 }
 
-/// Fails unless the cluster keeps a journal.
-fn check_journal(state: &State) -> Result<(), Status> {
-    if state.level() < level::JOURNAL {
-        let message =
-            format!("the journal needs feature level {}: run `tenure upgrade finish`", level::JOURNAL);
-        return Err(Cause::LevelTooLow.status(Reason::Refused, message));
-    }
-    Ok(())
-}
-
 /// Returns the books of an account, or the reason why it has none.
 fn books_of<'a>(state: &'a State, account: &AccountId) -> Result<&'a Books, Status> {
-    check_journal(state)?;
     followed(state, Some(account))?;
     state.trading().journal.books.get(account).ok_or_else(|| {
         let message = format!("account {account} has no journal before its first comparison with its exchange; see tenure status");
@@ -268,7 +257,6 @@ impl AccountService for Accounts {
     ) -> Result<Response<v1::JournalResponse>, Status> {
         let page = journal::Page::of(request.get_ref())?;
         let extent_of = |state: &State, _| {
-            check_journal(state)?;
             followed(state, page.account.as_ref())?;
             Ok(JournalExtent::of(state))
         };

@@ -17,7 +17,7 @@ use domain::trading::balance::{Balance, Balances};
 use domain::trading::journal::Books;
 use domain::trading::journal::progress::Compared;
 use domain::trading::{BlockCause, Holder, PositionKey, Trading};
-use domain::{AccountId, Asset, State, Symbol, level};
+use domain::{AccountId, Asset, State, Symbol};
 use planted::Bug;
 use wire::v1;
 
@@ -182,8 +182,7 @@ fn restored_orders(state: &State, account: &AccountId) -> Option<v1::Discrepancy
     let is_useless = |stop: &Order| {
         stop.is_stop_loss() && protection::position_behind(state.desk(), stop).is_none() && !is_needed(stop)
     };
-    let can_adopt = state.level() >= level::ADOPTION
-        && others.iter().chain(&stops).all(|order| state.desk().is_gateway_order(order));
+    let can_adopt = others.iter().chain(&stops).all(|order| state.desk().is_gateway_order(order));
     let adopt = format!("tenure order adopt --account {account} --strategy STRATEGY --dry-run");
 
     let next = if let Some(other) = others.first() {

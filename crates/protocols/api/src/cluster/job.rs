@@ -2,7 +2,7 @@
 
 use domain::limits::JOB_SUMMARY_BYTES_MAX;
 use domain::reliability::jobs::LastJob;
-use domain::{Action, Audit, FeatureLevel, Job, JobKind, level};
+use domain::{Action, Audit, Job, JobKind};
 use tonic::Status;
 use wire::v1;
 
@@ -14,7 +14,6 @@ pub(super) fn action(
     job: Option<v1::Job>,
     reason: Option<v1::Reason>,
     wall_ms: i64,
-    level: FeatureLevel,
 ) -> Result<Action, Status> {
     let job = job.ok_or_else(|| Reason::Invalid.status("job: missing"))?;
     // `drill` is the name of the action in the audit history.
@@ -27,18 +26,13 @@ pub(super) fn action(
         }
     };
 
-    let v1::Job { kind: _, passed, duration_ms, summary, mut warning } = job;
+    let v1::Job { kind: _, passed, duration_ms, summary, warning } = job;
     for (field, bytes) in [("summary", summary.len()), ("warning", warning.len())] {
         if bytes > JOB_SUMMARY_BYTES_MAX {
             return Err(Reason::Invalid.status(format!(
                 "job.{field}: has {bytes} bytes, and must have at most {JOB_SUMMARY_BYTES_MAX}"
             )));
         }
-    }
-
-    // The record of a backup matters more than its warning.
-    if level < level::SAFEGUARDS {
-        warning.clear();
     }
 
     let v1::Reason { actor, text } = reason.unwrap_or_default();

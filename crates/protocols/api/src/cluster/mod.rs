@@ -437,8 +437,7 @@ impl ClusterService for Cluster {
     ) -> Result<Response<v1::RecordJobResponse>, Status> {
         let id = WriteId::of(Method::ClusterRecordJob, &request);
         let v1::RecordJobRequest { job, reason, request_id: _ } = request.into_inner();
-        let level = self.replica.local().level();
-        let outcome = propose(&self.replica, &id, job::action(job, reason, (self.wall_ms)(), level)?).await?;
+        let outcome = propose(&self.replica, &id, job::action(job, reason, (self.wall_ms)())?).await?;
         if outcome.answer != Answer::Done {
             return Err(reused_request_id());
         }

@@ -61,7 +61,7 @@ impl Cluster {
                     election::notes(&state),
                 ]
                 .concat(),
-                risk::upgrade_effects(&state, (self.wall_ms)()),
+                risk::upgrade_effects(&state),
             )
         };
         // A verdict states whether an account can trade, and lists the obstacles if it cannot.

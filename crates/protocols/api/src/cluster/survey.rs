@@ -5,14 +5,14 @@
 use std::sync::Arc;
 
 use access::ReadScope;
-use consensus::{PeerStatus, Replica};
+use consensus::Replica;
 use diagnosis::Survey;
 use diagnosis::limits::QUORUM_WAIT;
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, WeakShared};
 use wire::v1;
 
-use super::{Cluster, build_to_wire};
+use super::Cluster;
 use crate::access::hide_accounts;
 
 /// The survey of the other members that is under way. The reference is weak, so the survey is dropped when no
@@ -60,14 +60,7 @@ impl Cluster {
 }
 
 async fn ask_peers(replica: Replica) -> Arc<Survey> {
-    let mut survey = Survey::default();
-    for peer in replica.peer_statuses(QUORUM_WAIT).await {
-        match peer {
-            PeerStatus::Whole(status) => survey.answers.push(*status),
-            // A node of an older version gives no status, only its version and its newest feature level.
-            PeerStatus::Older(member, build) => survey.builds.push(build_to_wire((member, Some(build)))),
-        }
-    }
+    let mut survey = Survey::from(replica.peer_statuses(QUORUM_WAIT).await);
     // The diagnosis uses the state of trading only from the newest answer, so the other copies are freed.
     survey.drop_older_trading();
     Arc::new(survey)

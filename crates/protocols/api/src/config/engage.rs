@@ -7,7 +7,7 @@ use consensus::ClientRequest;
 use domain::trading::Subject;
 use domain::trading::command::TradingAction;
 use domain::trading::delayed_switch::DelayedSwitch;
-use domain::{Action, Serial, level};
+use domain::{Action, Serial};
 use tonic::Status;
 use wire::v1;
 
@@ -72,8 +72,8 @@ impl Config {
             }
             set => (request, set, ""),
         };
-        // A lower feature level has no delayed form, so the plain command is kept.
-        let can_delay = self.replica.local().level() >= level::PROTECTION;
+        // A cluster that does not serve takes only the plain command.
+        let can_delay = self.replica.local().level().is_served();
         let kept = if can_delay { delayed(kept, seen, request) } else { kept };
 
         // Trading stays halted at this node until the log has the switch.

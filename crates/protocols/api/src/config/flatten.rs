@@ -16,9 +16,9 @@ use domain::trading::account::AccountMode;
 use domain::trading::flatten::{Flatten, Residual};
 use domain::trading::venue::Market;
 use domain::trading::{PositionKey, Subject, Total};
-use domain::{AccountId, State, level};
+use domain::{AccountId, State};
 use tonic::Status;
-use wire::reason::{Cause, flatten_level_too_low};
+use wire::reason::Cause;
 use wire::v1;
 
 use crate::limits::NOT_CANCELED_LISTED_MAX;
@@ -40,8 +40,8 @@ pub(super) fn check(state: &State, subject: &Subject, keep_stops: bool) -> Resul
     if matches!(subject, Subject::Trader(_)) {
         return refuse("a trader has no positions, so name a strategy, an account or a symbol");
     }
-    if state.level() < level::FUTURES {
-        return Err(flatten_level_too_low());
+    if !state.level().is_served() {
+        return refuse("needs `tenure upgrade finish` first");
     }
     Ok(())
 }

@@ -10,13 +10,9 @@ use domain::trading::Configuration;
 use domain::trading::account::{Account, AccountMode};
 use domain::trading::futures::settings::{FuturesSettings, MarginSettings, MarginType, PositionMode};
 use domain::trading::venue::Market;
-use domain::{FeatureLevel, level};
-use tonic::Status;
-use wire::reason::{Cause, futures_level_too_low};
 use wire::v1;
 
 use crate::faults::RequestErrors;
-use crate::refusal::Reason;
 
 /// Parses the settings of the account whose path is `at`. Returns `None` if they are malformed, after adding
 /// the errors.
@@ -113,18 +109,6 @@ pub(crate) fn margin_type_to_wire(margin_type: MarginType) -> v1::MarginType {
     match margin_type {
         MarginType::Cross => v1::MarginType::Cross,
         MarginType::Isolated => v1::MarginType::Isolated,
-    }
-}
-
-/// Refuses a futures account below its feature level. The log would refuse it too, but not by name, and not
-/// in a dry run.
-pub(super) fn require_level(configuration: &Configuration, level: FeatureLevel) -> Result<(), Status> {
-    match configuration.accounts().find(|account| account.futures.is_some()) {
-        Some(account) if level < level::FUTURES => {
-            let message = futures_level_too_low(&format!("accounts.{}.position_mode", account.id));
-            Err(Cause::LevelTooLow.status(Reason::Refused, message))
-        }
-        _ => Ok(()),
     }
 }
 

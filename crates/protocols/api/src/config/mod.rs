@@ -157,7 +157,6 @@ impl ConfigService for Config {
             (state.trading().configuration.clone(), risk::warnings(state, &new), elections)
         };
         let (header, (current, risks, elections)) = self.read(compare).await?;
-        futures::require_level(&new, level)?;
 
         let mut contradictions = exchange::unknown_kinds(&new);
         if let Some(exchanges) = self.local.as_ref().and_then(|local| local.venues()) {
@@ -276,11 +275,11 @@ impl ConfigService for Config {
         let action = if engaged { "kill-switch engage" } else { "kill-switch release" };
         let audit = self.audit(action, subject.to_string(), reason);
 
-        // An unfinished upgrade must not keep trading from being stopped. Below the level of its mass cancel,
-        // the switch is engaged without one.
+        // An unfinished upgrade must not keep trading from being stopped. A cluster that does not serve
+        // engages the switch without a mass cancel.
         let level = self.replica.local().level();
         let keep_stops = !all_stops && !flatten;
-        let cancels = cancel && level >= if keep_stops { level::RISK_RULES } else { level::MASS_CANCELS };
+        let cancels = cancel && level.is_served();
         let set = if cancels {
             let all_stops = all_stops && level >= level::ALL_STOPS;
             TradingAction::KillAndCancel { subject: subject.clone(), keep_stops, all_stops, flatten, audit }

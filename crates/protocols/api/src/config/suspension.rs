@@ -1,23 +1,17 @@
 //! `Stop` and `Resume`: the everyday way to stop trading, and back.
-//!
-//! Below feature level 8 the log has no record of what `Stop` has set. `Stop` then sends the ordinary command
-//! on the mode or the kill switch, and `Resume` lifts nothing.
 
 use domain::desk::kill_switch;
-use domain::orders::reason::Mode;
 use domain::trading::Subject;
-use domain::trading::command::{TradingAction, TradingAnswer};
+use domain::trading::command::TradingAction;
 use domain::trading::suspension::Severity;
-use domain::{Audit, Serial, State, level};
+use domain::{Audit, Serial, State};
 use tonic::Status;
 use wire::v1;
 
-use super::{Config, flatten, mass_cancel, require_reason, switch, switched, truncate_reason};
-use crate::call::{has_applied, propose_trading};
+use super::{Config, flatten, mass_cancel, require_reason, switch, truncate_reason};
+use crate::call::has_applied;
 use crate::refusal::Reason;
 use crate::write_id::WriteId;
-
-const UNFINISHED_UPGRADE: &str = "that needs version 0.6.0 on all nodes, and `tenure upgrade finish`";
 
 impl Config {
     pub(super) async fn suspend(
@@ -47,10 +41,6 @@ impl Config {
         subject: Subject,
         audit: Box<Audit>,
     ) -> Result<v1::StopResponse, Status> {
-        if self.replica.local().level() < level::SUSPENSIONS {
-            return self.refuse_entries(id, subject, audit).await;
-        }
-
         let action = TradingAction::Suspend { subject: subject.clone(), severity: Severity::Entries, audit };
         let (header, changed) = self.switch(id, action).await?;
         let is_applied = has_applied(&self.replica, Serial(header.serial)).await;
@@ -65,39 +55,6 @@ impl Config {
         })
     }
 
-    /// Sets the mode `reduce-only` below feature level 8, unless the scope has a stricter one.
-    async fn refuse_entries(
-        &self,
-        id: &WriteId,
-        subject: Subject,
-        mut audit: Box<Audit>,
-    ) -> Result<v1::StopResponse, Status> {
-        // The state loosens no mode without a reason, even one that was set a moment ago. So the operator's
-        // reason goes into a record of its own.
-        let reason = std::mem::take(&mut audit.reason);
-        let explanation = Audit { reason, ..(*audit).clone() };
-
-        let action = TradingAction::SetMode { subject: subject.clone(), mode: Mode::ReduceOnly, audit };
-        let (header, changed) = match propose_trading(&self.replica, id, action).await? {
-            (header, TradingAnswer::Unexplained) => (header, false),
-            (header, answer) => (header, switched(answer)?),
-        };
-        if !header.repeated && !explanation.reason.is_empty() {
-            self.replica.propose(vec![domain::Action::Audit(Box::new(explanation))]).await;
-        }
-
-        let not_canceled = kill_switch::entries_in(self.replica.local().desk(), &subject).len() as u64;
-        Ok(v1::StopResponse {
-            header: Some(header),
-            changed,
-            warning: format!(
-                "no entry is canceled, and `tenure resume` cannot lift this mode: {UNFINISHED_UPGRADE}"
-            ),
-            entries: Some(v1::OpenEntries { open: 0, not_canceled }),
-            mass_cancel: None,
-        })
-    }
-
     /// Engages the kill switch for a freeze or a flatten. Like any other, it does not wait for a quorum.
     async fn stop_orders(
         &self,
@@ -107,7 +64,7 @@ impl Config {
         audit: Box<Audit>,
     ) -> Result<v1::StopResponse, Status> {
         let flattens = severity == Severity::Flatten;
-        let (plain, level, mut warnings) = {
+        let (plain, mut warnings) = {
             let state = self.replica.local();
             let mut warnings = vec![switch::unknown_trader_warning(&state, &subject)];
             if flattens {
@@ -115,20 +72,15 @@ impl Config {
                 flatten::check(&state, &subject, false)?;
                 warnings.extend(flatten::overshoots(&state, &subject));
             }
-            (plain_kill_switch(&state, &subject, flattens, audit.clone()), state.level(), warnings)
+            (plain_kill_switch(&state, &subject, flattens, audit.clone()), warnings)
         };
 
-        let mut action = TradingAction::Suspend { subject: subject.clone(), severity, audit };
-        if level < level::SUSPENSIONS {
-            action = plain.clone();
-            warnings.push(format!("`tenure resume` cannot release this kill switch: {UNFINISHED_UPGRADE}"));
-        }
+        let action = TradingAction::Suspend { subject: subject.clone(), severity, audit };
         let (header, changed) = self.engage_to_the_end(id, action, plain).await?;
 
         // A node that lags behind could show an earlier mass cancel of the scope as finished.
         let is_applied = has_applied(&self.replica, Serial(header.serial)).await;
         let progress = if is_applied { mass_cancel::progress(&self.replica.local(), &subject) } else { None };
-        let cancels = level >= level::RISK_RULES;
 
         warnings.retain(|warning| !warning.is_empty());
         Ok(v1::StopResponse {
@@ -136,7 +88,7 @@ impl Config {
             changed,
             warning: warnings.join("; "),
             entries: None,
-            mass_cancel: cancels.then(|| progress.unwrap_or_else(|| mass_cancel::begun(flattens))),
+            mass_cancel: Some(progress.unwrap_or_else(|| mass_cancel::begun(flattens))),
         })
     }
 
@@ -148,13 +100,6 @@ impl Config {
         let v1::ResumeRequest { subject, reason, request_id: _ } = request;
         let subject = switch::subject(subject)?;
         let audit = self.audit("resume", subject.to_string(), require_reason(reason)?);
-
-        let (header, level) = self.read(State::level).await?;
-        if level < level::SUSPENSIONS {
-            let warning = format!("nothing is lifted: {UNFINISHED_UPGRADE}");
-            let left = controls_left(&self.replica.local(), &subject);
-            return Ok(v1::ResumeResponse { header: Some(header), warning, ..left });
-        }
 
         let (header, changed) =
             self.switch(id, TradingAction::Resume { subject: subject.clone(), audit }).await?;
@@ -173,7 +118,7 @@ fn plain_kill_switch(state: &State, subject: &Subject, flatten: bool, audit: Box
     let has_mass_cancel = state.trading().switches.mass_cancels.contains_key(subject);
     let subject = subject.clone();
 
-    if flatten || (!has_mass_cancel && state.level() >= level::RISK_RULES) {
+    if flatten || !has_mass_cancel {
         TradingAction::KillAndCancel { subject, keep_stops: !flatten, all_stops: false, flatten, audit }
     } else {
         TradingAction::SetKillSwitch { subject, engaged: true, audit }

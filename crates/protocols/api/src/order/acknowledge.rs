@@ -7,7 +7,7 @@ use domain::{Action, Answer, Audit, BotAction, Serial};
 use tonic::Status;
 use wire::v1;
 
-use crate::call::{header, propose, require_state_level, reused_request_id};
+use crate::call::{header, propose, reused_request_id};
 use crate::order::Orders;
 use crate::refusal::{Reason, from_order_state};
 use crate::write_id::WriteId;
@@ -23,8 +23,6 @@ impl Orders {
         if text.trim().is_empty() {
             return Err(Reason::Invalid.status("reason: missing; say why, for the audit history"));
         }
-        require_state_level(&self.replica, "an acknowledgement").await?;
-
         let audit = Box::new(Audit {
             wall_ms: (self.wall_ms)(),
             actor,

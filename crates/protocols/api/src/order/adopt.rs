@@ -13,7 +13,7 @@ use domain::{Answer, Audit, Serial, State, Symbol};
 use tonic::Status;
 use wire::v1;
 
-use crate::call::{header, propose, require_state_level, reused_request_id};
+use crate::call::{header, propose, reused_request_id};
 use crate::faults::RequestErrors;
 use crate::order::view::View;
 use crate::order::{Orders, action, order};
@@ -33,8 +33,6 @@ impl Orders {
         request: v1::AdoptRequest,
     ) -> Result<v1::AdoptResponse, Status> {
         let (adoption, symbol) = parse(&request)?;
-        require_state_level(&self.replica, "an adoption").await?;
-
         if request.dry_run {
             let (header, shown) = self.read(|view| dry_run(view, adoption, symbol.as_ref())).await?;
             return shown.map(|shown| v1::AdoptResponse { header: Some(header), ..shown });

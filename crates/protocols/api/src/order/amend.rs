@@ -14,10 +14,9 @@ use domain::orders::order::TermAndTime;
 use domain::{Answer, Decimal, Serial, State};
 use tokio::time::timeout;
 use tonic::Status;
-use wire::reason::AMENDMENT;
 use wire::v1;
 
-use crate::call::{header, reused_request_id};
+use crate::call::{header, propose, reused_request_id};
 use crate::faults::RequestErrors;
 use crate::limits::{AMEND_WAIT_DEFAULT, AMEND_WAIT_MAX};
 use crate::order::request::{self, OrderRef};
@@ -48,7 +47,6 @@ impl Orders {
         faults.into_result(Reason::InvalidOrder)?;
         let (name, (lease, token)) = name.zip(authority).expect("the request has no errors");
 
-        self.require_level(&[AMENDMENT]).await?;
         let Found { row, .. } = self.find_or_refuse(&name).await?;
 
         let amend = Amend {
@@ -61,7 +59,7 @@ impl Orders {
             // The leader sets the time that is signed.
             wall_ms: None,
         };
-        let outcome = self.execute(write_id, action(OrderAction::Amend(amend))).await?;
+        let outcome = propose(&self.replica, write_id, action(OrderAction::Amend(amend))).await?;
         let Answer::Order(answer) = &outcome.answer else { return Err(reused_request_id()) };
         let serial = match &**answer {
             OrderAnswer::Amending { attempt, .. } => *attempt,

@@ -10,7 +10,7 @@ use wire::v1;
 
 use super::request::{self, OrderRef};
 use super::{Found, Orders, action, order};
-use crate::call::{header, reused_request_id};
+use crate::call::{header, propose, reused_request_id};
 use crate::faults::RequestErrors;
 use crate::refusal::{Reason, from_reasons, with_hints};
 use crate::write_id::WriteId;
@@ -74,7 +74,7 @@ impl Orders {
         by: Authority,
     ) -> Result<v1::CancelResponse, Status> {
         let cancel = Cancel { order: row.id, sender, by: by.clone(), wall_ms: None };
-        let outcome = self.execute(write_id, action(OrderAction::Cancel(cancel))).await?;
+        let outcome = propose(&self.replica, write_id, action(OrderAction::Cancel(cancel))).await?;
 
         let Answer::Order(answer) = &outcome.answer else { return Err(reused_request_id()) };
         let (id, signing) = match &**answer {

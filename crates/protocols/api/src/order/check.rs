@@ -1,5 +1,6 @@
 //! Runs the pre-trade check of an order as a read. It must never record anything.
 
+use domain::FeatureLevel;
 use domain::desk::requests;
 use domain::orders::order::Sender;
 use tonic::Status;
@@ -8,7 +9,7 @@ use wire::v1;
 use crate::faults::RequestErrors;
 use crate::order::view::View;
 use crate::order::{Orders, request, sender_of};
-use crate::refusal::{Reason, from_reasons};
+use crate::refusal::{Reason, from_propose, from_reasons};
 
 impl Orders {
     pub(super) async fn check_order(
@@ -20,7 +21,7 @@ impl Orders {
         let submit = request::submit(request.order.as_ref(), Sender::Cluster, &mut faults);
         faults.into_result(Reason::InvalidOrder)?;
         let intent = submit.expect("the request has no errors").intent;
-        self.check_support(&request.order).await?;
+        self.replica.require_level(FeatureLevel::OLDEST_SERVED).await.map_err(from_propose)?;
 
         let lease = intent.lease.clone();
         let token = intent.token;

@@ -21,7 +21,7 @@ use tonic::{Request, Response, Status};
 use wire::Method;
 use wire::v1::{self, order_service_server::OrderService};
 
-use crate::call::{has_applied, header, read_state, reused_request_id};
+use crate::call::{has_applied, header, propose, read_state, reused_request_id};
 use crate::cluster::WallClock;
 use crate::faults::RequestErrors;
 use crate::limits::BATCH_ORDERS_MAX;
@@ -40,11 +40,9 @@ mod cancel;
 mod check;
 pub(crate) mod enums;
 mod get;
-mod level;
 mod oco;
 mod page;
 mod refused;
-mod repeated;
 mod replace;
 mod report;
 pub(crate) mod request;
@@ -89,10 +87,9 @@ impl Orders {
         let submit = request::submit(order, sender, &mut faults);
         faults.into_result(Reason::InvalidOrder)?;
         let submit = submit.expect("the request has no errors");
-        self.check_support(order).await?;
 
         let intent = submit.intent.clone();
-        let outcome = self.execute(write_id, action(OrderAction::Submit(submit))).await?;
+        let outcome = propose(&self.replica, write_id, action(OrderAction::Submit(submit))).await?;
 
         // Under a used `request_id` the log can repeat the answer to another kind of request.
         let Answer::Order(answer) = &outcome.answer else { return Err(reused_request_id()) };
@@ -388,12 +385,11 @@ impl OrderService for Orders {
             submits.extend(request::submit(Some(order), Sender::Cluster, &mut faults));
         }
         faults.into_result(Reason::InvalidOrder)?;
-        self.check_support(&orders).await?;
 
         let keys: Vec<_> = submits.iter().map(|submit| submit.intent.strategy_key()).collect();
         let actions = submits.into_iter().map(|submit| action(OrderAction::Submit(submit))).collect();
         let batch = Action::Transaction { guards: Vec::new(), actions };
-        let outcome = self.execute(&write_id, batch).await?;
+        let outcome = propose(&self.replica, &write_id, batch).await?;
 
         // Each order has its own answer. The refusal of one is a result, not an error of the call.
         let answers = answers(&outcome, keys.len())?;
@@ -508,7 +504,7 @@ impl OrderService for Orders {
 
         let action_count = actions.len();
         let transaction = Action::Transaction { guards: Vec::new(), actions };
-        let outcome = self.execute(&write_id, transaction).await?;
+        let outcome = propose(&self.replica, &write_id, transaction).await?;
         let answers = answers(&outcome, action_count)?;
 
         // The log answers each fact, and the client gets one result for each report: a refusal if there is

@@ -10,10 +10,9 @@ use domain::orders::order::Sender;
 use domain::orders::{OrderType, Side};
 use tonic::Status;
 use tonic_types::StatusExt;
-use wire::reason::OCO_LIST;
 use wire::v1;
 
-use crate::call::{header, reused_request_id};
+use crate::call::{header, propose, reused_request_id};
 use crate::faults::RequestErrors;
 use crate::order::enums::{order_type, time_in_force};
 use crate::order::view::View;
@@ -32,13 +31,11 @@ impl Orders {
         let oco = parse(&request, sender, &mut faults);
         faults.into_result(Reason::InvalidOrder)?;
         let oco = oco.expect("the request has no errors");
-        self.require_level(&[OCO_LIST]).await?;
-        self.check_support(&request.stop).await?;
 
         let [stop, target] = oco.legs();
         check_prices(&stop, &target)?;
 
-        let outcome = self.execute(write_id, action(OrderAction::SubmitOco(oco))).await?;
+        let outcome = propose(&self.replica, write_id, action(OrderAction::SubmitOco(oco))).await?;
         let Answer::Order(answer) = &outcome.answer else { return Err(reused_request_id()) };
 
         // The answer names only the stop leg. The id of the target leg follows from it.

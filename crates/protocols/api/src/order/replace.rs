@@ -9,7 +9,7 @@ use domain::orders::order::Sender;
 use tonic::Status;
 use wire::v1;
 
-use crate::call::{header, reused_request_id};
+use crate::call::{header, propose, reused_request_id};
 use crate::faults::RequestErrors;
 use crate::order::request::{self, OrderRef};
 use crate::order::view::View;
@@ -34,7 +34,6 @@ impl Orders {
         let submit = request::submit(new.as_ref(), Sender::Cluster, &mut faults);
         faults.into_result(Reason::InvalidOrder)?;
         let (name, mut submit) = name.zip(submit).expect("the request has no errors");
-        self.check_support(&new).await?;
 
         // The account of the old order decides whether the cluster or the bot sends the new one.
         let Found { row, sender } = self.find_or_refuse(&name).await?;
@@ -43,7 +42,7 @@ impl Orders {
         let new_key = submit.intent.strategy_key();
         let intent = submit.intent.clone();
         let replace = Replace { cancel: row.id, submit };
-        let outcome = self.execute(write_id, action(OrderAction::Replace(replace))).await?;
+        let outcome = propose(&self.replica, write_id, action(OrderAction::Replace(replace))).await?;
 
         let Answer::Order(answer) = &outcome.answer else { return Err(reused_request_id()) };
         let (old_id, new_id) = match &**answer {

@@ -1,17 +1,15 @@
 //! Resolves an order by an operator's decision.
 //!
 //! The node refuses a request without a reason, an order whose state is known, and a gateway order that can
-//! still appear at the exchange. Below the feature level of resolutions it can only report that the exchange
-//! does not have the order.
+//! still appear at the exchange.
 
 use std::time::Duration;
 
 use domain::orders::command::{OrderAction, OrderAnswer};
 use domain::orders::id::OrderId;
 use domain::orders::order::{Order, TermAndTime};
-use domain::orders::report::{Fact, Report, ReportSource, VenueStatus};
-use domain::orders::resolution::{Obstacle, Verdict};
-use domain::{Action, Answer, Audit, Outcome, level};
+use domain::orders::resolution::Obstacle;
+use domain::{Answer, Audit, Outcome};
 use tonic::Status;
 use wire::v1;
 
@@ -19,7 +17,7 @@ use crate::call::{header, propose, reused_request_id};
 use crate::order::request::OrderRef;
 use crate::order::view::View;
 use crate::order::{Found, Orders, action, order};
-use crate::refusal::{Cause, Reason, from_order_state, with_retry_time};
+use crate::refusal::{Reason, from_order_state, with_retry_time};
 use crate::write_id::WriteId;
 
 impl Orders {
@@ -46,20 +44,11 @@ impl Orders {
         });
 
         // The order may have come from the local state, which can lag. The decision needs the newest one.
-        let current =
-            |view: View<'_>| (view.state.orders().get(id).cloned(), view.present, view.state.level());
-        let (_, (current, present, level)) = self.read(current).await?;
+        let current = |view: View<'_>| (view.state.orders().get(id).cloned(), view.present);
+        let (_, (current, present)) = self.read(current).await?;
         let row = current.unwrap_or(row);
 
-        let outcome = if level >= level::RESOLUTIONS {
-            self.propose_resolution(&row, present, audit, write_id).await?
-        } else {
-            let report = closing_report(&row, present)?;
-            // Record the reason first, so that no order is closed without one in the history.
-            propose(&self.replica, &WriteId::default(), Action::Audit(audit)).await?;
-            propose(&self.replica, write_id, action(OrderAction::Report(report))).await?
-        };
-
+        let outcome = self.propose_resolution(&row, present, audit, write_id).await?;
         let order = self.read_after_write(&outcome, |view| order(view, id, key.as_ref())).await?;
         Ok(v1::ResolveResponse { header: Some(header(&self.replica, &outcome)), order: Some(order) })
     }
@@ -90,33 +79,6 @@ impl Orders {
             _ => Err(reused_request_id()),
         }
     }
-}
-
-/// Returns the report that the exchange no longer has the order, or never had it. Below the feature level of
-/// resolutions it takes their place.
-fn closing_report(order: &Order, present: TermAndTime) -> Result<Report, Status> {
-    let Order { id, venue, .. } = order;
-    let canceled = Fact::Status { status: VenueStatus::Canceled, cumulative: venue.fills.traded() };
-    let lacks_only_final_quantity =
-        venue.ends.canceled && venue.final_quantity.is_none() && venue.missing().is_zero();
-
-    let verdict = order.verdict(present).map_err(|obstacle| refusal(*id, obstacle))?;
-    // `Absent`: the exchange never had the order. `Gone`: it no longer has it. `KeepsStatus`: the status is
-    // certain, and a report can supply only the missing final quantity of a canceled order.
-    let fact =
-        match verdict {
-            Verdict::Absent => Fact::Absent,
-            Verdict::Gone => canceled,
-            Verdict::KeepsStatus if lacks_only_final_quantity => canceled,
-            Verdict::KeepsStatus => {
-                return Err(Cause::LevelTooLow.status(Reason::Refused, format!(
-                "order {id} lacks fills or is quarantined, and resolving that needs feature level {}; \
-                 upgrade all nodes, then run `tenure upgrade finish`",
-                level::RESOLUTIONS
-            )));
-            }
-        };
-    Ok(Report::of(order, ReportSource::Venue, fact))
 }
 
 fn refusal(id: OrderId, obstacle: Obstacle) -> Status {

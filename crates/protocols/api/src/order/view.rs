@@ -19,7 +19,7 @@ use domain::orders::report::Terms;
 use domain::orders::status::{self, Flags};
 use domain::orders::tombstone::{StrategyKey, Tombstone};
 use domain::trading::{Configuration, Market, Total};
-use domain::{AccountId, Asset, LogTime, Made, State, WallClockOffset, level};
+use domain::{AccountId, Asset, LogTime, Made, State, WallClockOffset};
 use wire::reason::{Cause, cause_of_order};
 use wire::v1;
 
@@ -251,8 +251,7 @@ impl View<'_> {
         let is_unconfirmed = status_and_filled(evidence) != status_and_filled(&order.venue);
 
         let omits_fills = evidence.fills.len() > fills_max || evidence.fills.overflow.is_some();
-        let is_protective = self.state.level() >= level::RISK_RULES
-            && protection::is_protective_stop(self.state.desk(), order);
+        let is_protective = protection::is_protective_stop(self.state.desk(), order);
 
         let further = [
             is_unconfirmed.then_some(UNCONFIRMED),

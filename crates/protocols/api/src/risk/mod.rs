@@ -268,11 +268,6 @@ fn subject(problem: &RiskProblem) -> String {
 /// Returns the warnings about a new configuration: positions that it would strand, and
 /// losses that it would no longer count.
 pub(crate) fn warnings(state: &State, new: &Configuration) -> Vec<String> {
-    // The warnings are about rules that hold only from this feature level on.
-    if state.level() < level::RISK_RULES {
-        return Vec::new();
-    }
-
     let stranded = describe_first(status::stranded_by(state.desk(), new).into_iter(), |stranded| {
         format!(
             "{}; restore the name, or take this step: {}",
@@ -346,9 +341,7 @@ fn next_step(state: &State, Stranded { position, missing, quantity, open_orders 
     }
 
     // Other stops go one by one: each of two can be spare, and on futures a mass cancel would keep them.
-    if state.level() >= level::PROTECTION
-        && let Some(stop) = open.iter().find(|order| order.is_stop() && state.desk().is_gateway_order(order))
-    {
+    if let Some(stop) = open.iter().find(|order| order.is_stop() && state.desk().is_gateway_order(order)) {
         return cancels::forced(cancels::first_spare(state, stop));
     }
 

@@ -1,12 +1,12 @@
 //! Messages for the problems of a position that has lost its stop, or whose exits fail.
 
+use domain::State;
 use domain::desk::protection::{LostStop, PositionStops};
 use domain::desk::status;
 use domain::limits::UNCOVERED_MS_MAX;
 use domain::orders::{OrderId, PositionSide, Side, explanation};
 use domain::trading::protection::StopEnd;
 use domain::trading::{Holder, PositionKey, Total, Unassigned};
-use domain::{State, level};
 
 use super::{cancels, lease_name, named, outside};
 use crate::account::position::{options, side_option};
@@ -58,11 +58,6 @@ pub(super) fn lost(state: &State, position: &PositionKey, cause: LostStop) -> De
             other_cause(format!("{why}, and none was placed in {} s", UNCOVERED_MS_MAX / 1_000))
         }
     };
-
-    // Only from this level on can an operator acknowledge a lost stop.
-    if state.level() < level::PROTECTION {
-        return (what, next);
-    }
 
     let strategy = position.holder.strategy().map(|id| format!(" --strategy {id}")).unwrap_or_default();
     (

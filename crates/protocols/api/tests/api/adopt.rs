@@ -7,7 +7,7 @@ use domain::orders::report::{OrderName, ReportSource, Terms, VenueStatus};
 use domain::orders::{Fact, OrderType, PositionSide, Report, Side};
 use domain::trading::account::AccountMode;
 use domain::trading::command::{Adjustment, TradingAction};
-use domain::{Action, Answer, Decimal, FeatureLevel};
+use domain::{Action, Answer, Decimal};
 use testing::desk::{audit, draft, name};
 use testing::node::WALL_MS;
 use tonic::{Request, Status};
@@ -181,11 +181,4 @@ async fn selection_waits_for_reconciliation() {
 
     let refused = fixture.adopt(AdoptRequest { account: "new".into(), ..dry_run() }).await.unwrap_err();
     assert_eq!(reason_of(&refused), Some(Reason::Unreconciled));
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn level_6_refuses_adoption() {
-    let fixture = Fixture::at_level(FeatureLevel(6)).await;
-    let refused = fixture.adopt(dry_run()).await.unwrap_err();
-    assert!(refused.message().contains("needs feature level 7"), "{refused:?}");
 }

@@ -6,7 +6,6 @@ use std::sync::Arc;
 use api::cluster::LocalFacts;
 use api::{Cluster, Reason, reason_of};
 use domain::limits::SILENCE_MS_MAX;
-use domain::{FeatureLevel, JobKind};
 use testing::node::WALL_MS;
 use tonic::{Request, Status};
 use wire::v1::{self, cluster_service_server::ClusterService};
@@ -76,19 +75,4 @@ async fn silence_that_mutes_nothing_is_refused() {
         assert!(reason_of(&refused) == Some(expected) && refused.message().contains(text), "{refused:?}");
     }
     assert!(list(&cluster).await.is_empty());
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn level_6_records_backup_but_no_decision() {
-    let fixture = Fixture::at_level(FeatureLevel(6)).await;
-    let cluster = service(&fixture);
-
-    let accept = v1::AcceptAbsenceRequest { safeguard: v1::Safeguard::Backups.into(), reason: reason() };
-    let refused = cluster.accept_absence(Request::new(accept)).await.unwrap_err();
-    assert!(refused.message().contains("needs feature level 7"), "{refused:?}");
-
-    let warning = "the disk fills".to_owned();
-    let job = Some(v1::Job { kind: v1::JobKind::Backup.into(), passed: true, warning, ..Default::default() });
-    cluster.record_job(Request::new(v1::RecordJobRequest { job, ..Default::default() })).await.unwrap();
-    assert_eq!(fixture.replica.local().monitor().jobs().last(JobKind::Backup).unwrap().warning, "");
 }

@@ -1,7 +1,6 @@
 //! Tests of a kill switch that closes positions: its plan, its refusals and its progress.
 
 use api::{Reason, reason_of};
-use domain::FeatureLevel;
 use domain::orders::PositionSide;
 use domain::orders::report::Text;
 use domain::trading::Subject;
@@ -81,16 +80,11 @@ async fn spot_plan_leaves_dust() {
 
 #[tokio::test]
 async fn refused_flatten_engages_nothing() {
-    let (newest, old) = (Fixture::new().await, Fixture::at_level(FeatureLevel(5)).await);
-    for (fixture, request, cause) in [
-        (&newest, flatten("trader:ann"), "a trader has no positions"),
-        (
-            &newest,
-            v1::SetKillSwitchRequest { cancel_except_stops: true, ..flatten("all") },
-            "cannot keep stops",
-        ),
-        (&newest, v1::SetKillSwitchRequest { engaged: false, ..flatten("all") }, "must not be true"),
-        (&old, flatten("all"), "needs feature level 6"),
+    let fixture = Fixture::new().await;
+    for (request, cause) in [
+        (flatten("trader:ann"), "a trader has no positions"),
+        (v1::SetKillSwitchRequest { cancel_except_stops: true, ..flatten("all") }, "cannot keep stops"),
+        (v1::SetKillSwitchRequest { engaged: false, ..flatten("all") }, "must not be true"),
     ] {
         let refused = fixture.config().set_kill_switch(Request::new(request)).await.unwrap_err();
         assert!(refused.message().starts_with(&format!("flatten: {cause}")), "{refused}");

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use api::{Accounts, Reason, reason_of};
+use domain::Action;
 use domain::orders::command::OrderAction;
 use domain::orders::external::ForcedCause;
 use domain::orders::report::{OrderName, ReportSource, Terms, Text};
@@ -13,7 +14,6 @@ use domain::trading::command::TradingAction;
 use domain::trading::futures::books::FuturesEntry;
 use domain::trading::futures::margin::{AssetMargin, Margins, PositionMargin};
 use domain::trading::futures::settings::{FuturesSettings, MarginSettings, MarginType, PositionMode};
-use domain::{Action, FeatureLevel};
 use testing::desk::{draft, name};
 use testing::node::WALL_MS;
 use tonic::{Request, Status};
@@ -191,23 +191,6 @@ async fn only_all_stops_cancels_stops() {
         assert_eq!((progress.stops_kept, progress.stops_canceled), kept_and_canceled);
         assert_eq!(progress.stops_unguarded, 0, "its bot cannot cancel a kept stop");
     }
-}
-
-#[tokio::test]
-async fn futures_account_needs_its_level() {
-    let settings = v1::FuturesSettings {
-        position_mode: v1::PositionMode::Hedge.into(),
-        leverage: Some(5),
-        margin_type: v1::MarginType::Cross.into(),
-        ..Default::default()
-    };
-    let make_futures = |desk: &mut v1::Configuration| {
-        desk.venues[0].kind = "binance-usdm".into();
-        desk.accounts.iter_mut().for_each(|account| account.futures = Some(settings.clone()));
-    };
-
-    let refused = Fixture::at_level(FeatureLevel(5)).await.warnings(make_futures).await.unwrap_err();
-    assert!(refused.message().starts_with("accounts.bots.position_mode: needs feature level 6"), "{refused}");
 }
 
 #[tokio::test]

@@ -2,7 +2,6 @@
 //! level.
 
 use api::Reason;
-use domain::FeatureLevel;
 use testing::desk::{draft, name};
 use tonic::{Request, Response, Status};
 use wire::v1::{self, OrderStatus, OrderType, order_service_server::OrderService};
@@ -220,53 +219,4 @@ async fn check_names_limits_and_fields() {
     let off_tick = denial(v1::NewOrder { price: Some("100.001".into()), ..order }).await;
     assert_eq!([off_tick.reason, off_tick.limit, off_tick.field], ["INVALID_ORDER", "", "price"]);
     assert_eq!(fixture.recorded().await, []);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn lower_level_refuses_by_name() {
-    const TRAILING: &str =
-        "self_trade_prevention, trailing_delta_bps, venue_strategy_id, venue_strategy_type";
-
-    let fixture = Fixture::at_level(FeatureLevel(5)).await;
-    let old = fixture.submit(fixture.gateway_order("old")).await.unwrap().order.unwrap();
-    let batch = v1::SubmitBatchRequest {
-        orders: vec![fixture.gateway_order("plain"), fixture.buy_by_amount()],
-        ..Default::default()
-    };
-    let replace = v1::ReplaceRequest {
-        which: Some(v1::replace_request::Which::OrderId(old.order_id)),
-        order: Some(fixture.trailing_stop()),
-        ..Default::default()
-    };
-    let direct = v1::NewOrder { venue_strategy_id: Some(1), ..fixture.order("direct") };
-
-    let refusals = [
-        (TRAILING, fixture.submit(fixture.trailing_stop()).await.unwrap_err()),
-        (TRAILING, fixture.orders.replace(Request::new(replace)).await.unwrap_err()),
-        ("quote_quantity", fixture.orders.submit_batch(Request::new(batch)).await.unwrap_err()),
-        ("quote_quantity", fixture.check(fixture.buy_by_amount()).await.unwrap_err()),
-        ("venue_strategy_id", fixture.authorize(direct).await.unwrap_err()),
-        ("OCO list", fixture.submit_oco(fixture.oco()).await.unwrap_err()),
-    ];
-    for (names, refused) in refusals {
-        assert_eq!(api::reason_of(&refused), Some(Reason::InvalidOrder));
-        assert!(refused.message().starts_with(&format!("{names}: needs feature level 6")), "{refused:?}");
-    }
-    assert_eq!(fixture.recorded().await, [old]);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn level_6_refuses_protection_and_expiry() {
-    let fixture = Fixture::at_level(FeatureLevel(6)).await;
-    let order = v1::NewOrder {
-        price_protect: true,
-        expires_with_position: true,
-        expires_at_ms: Some(0),
-        ..fixture.gateway_order("k")
-    };
-
-    let refused = fixture.submit(order).await.unwrap_err();
-    assert_eq!(api::reason_of(&refused), Some(Reason::InvalidOrder));
-    let expected = "expires_at_ms, expires_with_position, price_protect: needs feature level 7";
-    assert!(refused.message().starts_with(expected), "{refused:?}");
 }

@@ -8,8 +8,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use access::{Caller, Gate, Login, Proof};
-use api::{Guarded, Leases, Reason};
-use domain::FeatureLevel;
+use api::{Guarded, Reason};
 use prost::Message;
 use prost_reflect::{DescriptorPool, DynamicMessage, FieldDescriptor, Kind, ReflectMessage, Value};
 use rand::rngs::StdRng;
@@ -22,8 +21,6 @@ use tonic::{Request, Status};
 use tonic_prost::ProstCodec;
 use wire::Method;
 use wire::v1::config_service_server::ConfigService;
-use wire::v1::lease_service_server::LeaseService;
-use wire::v1::order_service_server::OrderService;
 use wire::v1::{self, order_report};
 
 use crate::fixture::Fixture;
@@ -399,84 +396,4 @@ async fn fingerprint_ignores_fields_added_by_node() {
     // The actor counts as the client sent it, although the login replaces it.
     let reason = Some(v1::Reason { actor: "bob".into(), text: "drill".into() });
     assert!(is_reused(&send(1, v1::SetModeRequest { reason, ..request }).await));
-}
-
-/// Below feature level 6 the log repeats the first outcome for any request under an id. The node must notice
-/// that.
-#[tokio::test(flavor = "multi_thread")]
-async fn older_level_grants_no_foreign_lease() {
-    let fixture = Fixture::at_level(FeatureLevel(5)).await;
-    let leases = Leases::new(fixture.replica.clone(), Arc::new(|| 0));
-    let acquire = |holder: &str| {
-        let request_id = vec![1; 16].into();
-        let request = v1::AcquireRequest {
-            name: "spare".into(),
-            holder: holder.into(),
-            ttl_ms: 600_000,
-            take_over: false,
-            request_id,
-        };
-        leases.acquire(Request::new(request))
-    };
-    assert!(acquire("a").await.unwrap().into_inner().acquired);
-    assert!(is_reused(&acquire("b").await));
-    assert!(acquire("a").await.unwrap().into_inner().acquired);
-
-    let renew = |holder: &str, token| {
-        let request_id = vec![2; 16].into();
-        leases.renew(Request::new(v1::RenewRequest {
-            name: "desk".into(),
-            holder: holder.into(),
-            token,
-            ttl_ms: None,
-            request_id,
-        }))
-    };
-    renew("bot", fixture.token).await.unwrap();
-    assert!(is_reused(&renew("other", fixture.token).await));
-    assert!(is_reused(&renew("bot", fixture.token - 1).await));
-    renew("bot", fixture.token).await.unwrap();
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn older_level_shows_no_foreign_order() {
-    let fixture = Fixture::at_level(FeatureLevel(5)).await;
-    let buy = fixture.gateway_order("k1");
-    let sell = v1::NewOrder { side: v1::Side::Sell.into(), ..buy.clone() };
-
-    let submit = |order: &v1::NewOrder| {
-        fixture.orders.submit(Request::new(v1::SubmitRequest {
-            order: Some(order.clone()),
-            request_id: vec![1; 16].into(),
-        }))
-    };
-    submit(&buy).await.unwrap();
-    assert!(is_reused(&submit(&sell).await));
-    submit(&buy).await.unwrap();
-
-    let batch = |key| {
-        let orders = vec![fixture.gateway_order(key)];
-        fixture
-            .orders
-            .submit_batch(Request::new(v1::SubmitBatchRequest { orders, request_id: vec![2; 16].into() }))
-    };
-    batch("k2").await.unwrap();
-    assert!(is_reused(&batch("k3").await));
-    batch("k2").await.unwrap();
-
-    let cancel = |order_id| {
-        let which = Some(v1::cancel_request::Which::OrderId(order_id));
-        let request = v1::CancelRequest {
-            which,
-            lease: "desk".into(),
-            token: fixture.token,
-            request_id: vec![3; 16].into(),
-        };
-        fixture.orders.cancel(Request::new(request))
-    };
-    let one = fixture.opened("k4").await.order_id;
-    let other = fixture.opened("k5").await.order_id;
-    cancel(one).await.unwrap();
-    assert!(is_reused(&cancel(other).await));
-    cancel(one).await.unwrap();
 }

@@ -69,7 +69,7 @@ async fn unresolved_orders_are_listed_and_resolved() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn absence_must_wait_at_every_level() {
-    for level in [FeatureLevel(4), FeatureLevel::NEWEST] {
+    for level in [FeatureLevel::OLDEST_SERVED, FeatureLevel::NEWEST] {
         let fixture = Fixture::at_level(level).await;
         let id = fixture.sent("k1", &[Fact::Unknown(UnknownCause::Timeout)]).await;
         let refused = fixture.resolve(id).await.unwrap_err();
@@ -79,14 +79,4 @@ async fn absence_must_wait_at_every_level() {
         fixture.tick().await;
         assert_eq!(fixture.resolve(id).await.unwrap().status(), OrderStatus::NeverPlaced);
     }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn missing_fills_need_the_upgrade() {
-    let fixture = Fixture::at_level(FeatureLevel(4)).await;
-    let id = fixture.sent("k1", &[filled()]).await;
-    let before = fixture.get(id).await.unwrap();
-    let refused = fixture.resolve(id).await.unwrap_err();
-    assert!(refused.message().contains("tenure upgrade finish"), "{refused}");
-    assert_eq!(fixture.unresolved().await, [before]);
 }

@@ -26,23 +26,8 @@ async fn resume(fixture: &Fixture) -> v1::ResumeResponse {
 }
 
 #[tokio::test]
-async fn level_7_reports_what_is_left() {
-    let fixture = Fixture::at_level(FeatureLevel(7)).await;
-    fixture.opened("bid").await;
-
-    let stopped = stop(&fixture, false).await;
-    assert_eq!(stopped.entries, Some(v1::OpenEntries { open: 0, not_canceled: 1 }));
-    assert!(stopped.changed && stopped.warning.contains("no entry is canceled"), "{stopped:?}");
-    assert!(stop(&fixture, true).await.mass_cancel.is_some());
-
-    let resumed = resume(&fixture).await;
-    assert!(!resumed.changed && resumed.warning.contains("nothing is lifted"), "{resumed:?}");
-    assert_eq!((resumed.kill_switches.len(), resumed.modes[0].mode()), (1, v1::TradingMode::ReduceOnly));
-}
-
-#[tokio::test]
 async fn halt_survives_at_every_level() {
-    for level in [FeatureLevel(7), FeatureLevel::NEWEST] {
+    for level in [FeatureLevel::OLDEST_SERVED, FeatureLevel::NEWEST] {
         let fixture = Fixture::at_level(level).await;
         let halt =
             v1::SetModeRequest { subject: all(), mode: v1::TradingMode::Halted.into(), ..Default::default() };

@@ -2,7 +2,6 @@
 
 use domain::{Action, FeatureLevel};
 use testing::desk::{audit, draft, name};
-use testing::node::WALL_MS;
 
 use crate::advice::adjust;
 use crate::fixture::Fixture;
@@ -10,7 +9,7 @@ use crate::fixture::Fixture;
 const RELEASED: FeatureLevel = FeatureLevel(8);
 
 fn effects(fixture: &Fixture) -> Vec<String> {
-    api::risk::upgrade_effects(&fixture.replica.local(), WALL_MS)
+    api::risk::upgrade_effects(&fixture.replica.local())
 }
 
 #[tokio::test]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use access::{Caller, Gate, Login, Proof};
 use api::cluster::LocalFacts;
 use api::{AccessControl, Cluster, Guarded, Reason, reason_of};
-use domain::{Access, FeatureLevel};
+use domain::Access;
 use testing::desk::name;
 use testing::node::WALL_MS;
 use tonic::{Request, Status};
@@ -78,17 +78,6 @@ async fn removal_lists_tokens_of_this_user() {
     let expected = [("root", false), ("ann", true), ("ann", false)];
     assert_eq!(issuers(&fixture).await, expected.map(|(user, is_removed)| (user.to_owned(), is_removed)));
     assert_eq!(remove(&fixture, "ann", 2).await, [second]);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn level_6_issues_token_without_issuer() {
-    let fixture = Fixture::at_level(FeatureLevel(6)).await;
-    add(&fixture, "root", UserRole::Admin).await.unwrap();
-    issue(&fixture, "root", "root", 1).await;
-    assert_eq!(issuers(&fixture).await, [(String::new(), false)]);
-
-    let refused = add(&fixture, "puller", UserRole::Backup).await.unwrap_err();
-    assert!(refused.message().contains("needs feature level 7"), "{refused:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]

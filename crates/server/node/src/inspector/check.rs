@@ -1,5 +1,5 @@
 //! The checks of one venue: each route, the clock, and the API key and the event stream of each account. On
-//! Spot they read the wallet's histories, and on futures the settings and the aliases. None places an order.
+//! Spot they read the wallet's histories, and on futures the settings. None places an order.
 //!
 //! A finding is critical if the node could not trade, or if that could not be found out. A check that depends
 //! on a failed one is left out.
@@ -60,22 +60,11 @@ pub(super) struct Fault {
     pub remedy: String,
 }
 
-/// The two aliases of a futures account.
-struct Aliases {
-    number: AccountNumber,
-    /// The one that version 0.4.0 reads. Other accounts can have the same.
-    former: AccountNumber,
-    /// Whether the log knows the account by its number, and no longer by the former alias.
-    is_number_logged: bool,
-}
-
 struct Check<'a> {
     inspector: &'a Inspector,
     visit: Visit,
     /// The accounts checked so far, by their numbers at the exchange. Two accounts must not share one.
     numbers: BTreeMap<AccountNumber, AccountId>,
-    /// The aliases of the futures accounts whose keys work.
-    aliases: BTreeMap<AccountId, Aliases>,
 }
 
 /// Runs all checks of one venue, and of those of its accounts that the caller may see.
@@ -106,12 +95,8 @@ pub(super) async fn venue(
             .collect());
     }
 
-    let mut check = Check {
-        inspector,
-        visit: Visit::begin(inspector, venue.clone())?,
-        numbers: BTreeMap::new(),
-        aliases: BTreeMap::new(),
-    };
+    let mut check =
+        Check { inspector, visit: Visit::begin(inspector, venue.clone())?, numbers: BTreeMap::new() };
 
     // All other checks need a route that works.
     let (routes, transport) = check.routes().await?;
@@ -147,11 +132,6 @@ pub(super) async fn venue(
         findings.extend(wallet.map(|result| finding("wallet", id.as_str(), result)));
         let settings = check.settings(&id, &*account, &holdings).await;
         findings.extend(settings.map(|result| finding("settings", id.as_str(), result)));
-    }
-
-    // Only a comparison of all accounts shows whether an alias is shared.
-    for id in check.aliases.keys() {
-        findings.push(finding("alias", id.as_str(), judge_aliases(id, &check.aliases)));
     }
     Ok(findings)
 }
@@ -257,16 +237,14 @@ impl Check<'_> {
             .replica
             .as_ref()
             .and_then(|replica| replica.local().trading().ledgers.number(id).cloned());
-        let is_number_logged = logged.as_ref() == Some(&number);
-        // The log can still have the number that version 0.4.0 read.
-        if let Some(logged) = logged.filter(|logged| !is_number_logged && former.as_ref() != Some(logged)) {
+        // An old log can still have the former number.
+        if let Some(logged) = logged.filter(|logged| *logged != number && former.as_ref() != Some(logged)) {
             return Err(critical(format!("{owner}, and not to {logged}"), REPLACE_KEY));
         }
         if let Some(other) = self.numbers.insert(number.clone(), id.clone()) {
             return Err(critical(format!("{owner}, as does that of {other}"), REPLACE_KEY));
         }
 
-        self.aliases.extend(former.map(|former| (id.clone(), Aliases { number, former, is_number_logged })));
         Ok((format!("{owner}, and may trade"), holdings))
     }
 
@@ -376,30 +354,6 @@ impl Check<'_> {
     }
 }
 
-/// Compares the former alias of an account with its number, and with those of the other accounts. The message
-/// has no alias, because it goes into the report of a drill.
-fn judge_aliases(id: &AccountId, accounts: &BTreeMap<AccountId, Aliases>) -> CheckResult {
-    let own = &accounts[id];
-    if own.former == own.number {
-        return Ok("both aliases of the account are equal".into());
-    }
-
-    let differs = "the alias that version 0.4.0 reads differs from the account's number";
-    match accounts.iter().find(|(other, aliases)| *other != id && aliases.former == own.former) {
-        None if accounts.len() == 1 => Ok(format!("{differs}; only a second account shows if it is shared")),
-        None => Ok(format!("{differs}, and no other account here has it")),
-        Some((other, _)) if own.is_number_logged => {
-            Ok(format!("{differs}, and {other} has it too; the log has the number"))
-        }
-        Some((other, _)) => Err(Fault {
-            level: Warning,
-            cause: format!("{differs}, and {other} has it too; their keys can be mixed up unnoticed"),
-            remedy: "this ends at feature level 7, once the account is reconciled; see docs/upgrading.md"
-                .into(),
-        }),
-    }
-}
-
 /// Compares this machine's clock with the exchange's. A difference is only a warning: orders carry the
 /// exchange's time.
 pub(super) fn clock(transport: &dyn Venue) -> CheckResult {
@@ -432,27 +386,6 @@ pub(super) fn critical(cause: String, remedy: &str) -> Fault {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn shared_alias_warns_until_renumbered() {
-        let judge = |formers: [&str; 2], is_number_logged| {
-            let mut accounts: BTreeMap<AccountId, Aliases> = BTreeMap::new();
-            for (name, former) in ["main", "other"].into_iter().zip(formers) {
-                let aliases = Aliases {
-                    number: name.parse().unwrap(),
-                    former: former.parse().unwrap(),
-                    is_number_logged,
-                };
-                accounts.insert(name.parse().unwrap(), aliases);
-            }
-            judge_aliases(&"main".parse().unwrap(), &accounts).ok()
-        };
-
-        assert!(judge(["main", "other"], false).unwrap().contains("equal"));
-        assert!(judge(["one", "two"], false).unwrap().contains("no other account"));
-        assert!(judge(["same", "same"], true).unwrap().contains("other has it too"));
-        assert_eq!(judge(["same", "same"], false), None);
-    }
 
     #[test]
     fn last_fifth_of_weight_stays_unused() {

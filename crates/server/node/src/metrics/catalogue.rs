@@ -139,14 +139,13 @@ const NODE: &[Instrument] = &[
 const JOBS: &[Instrument] = &[
     gauge(
         "tenure_backup_last_success_timestamp_seconds",
-        "End of the last `tenure backup run`, in seconds since 1970; 0 before the first, and below feature \
-         level 5.",
+        "End of the last `tenure backup run`, in seconds since 1970; 0 before the first.",
         |seen| optional(Some(last_success(seen, JobKind::Backup))),
     ),
     gauge(
         "tenure_drill_last_success_timestamp_seconds",
         "End of the last `failover` or `restore` drill that passed, in seconds since 1970; 0 before the \
-         first, and below feature level 5.",
+         first.",
         |seen| by("drill", DRILLS.map(|(drill, kind)| (drill, last_success(seen, kind)))),
     ),
     gauge("tenure_drill_failed", "1 if the last drill of this kind failed.", |seen| {

@@ -160,7 +160,7 @@ pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()
     let silenced = silenced(&replayed.state);
     let counters_raised = replayed.state.elections().counters().map(ToString::to_string).collect();
     let has_no_desk = replayed.state.trading().configuration.accounts().next().is_none();
-    let upgrade_effects = api::risk::upgrade_effects(&replayed.state, host::wall_ms());
+    let upgrade_effects = api::risk::upgrade_effects(&replayed.state);
     let response = send(client, head, repository, replayed).await?;
     wait_until_joined(client).await;
 
@@ -177,8 +177,7 @@ pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()
         kept_out: kept_out.changes,
         logins: logins(&access),
         first_admins_added: response.first_admins_added,
-        // A node before 0.4.0 does not report it.
-        rights_enforced: access.enforced || response.rights_enforced,
+        rights_enforced: response.rights_enforced,
         silenced,
         counters_raised,
         upgrade_effects,

@@ -12,8 +12,8 @@ use api::{Reason, reason_of};
 use backup::{Archive, ClusterId, Keep, Offer, Point, Position, Pruned, Repository, Timestamp};
 use cli_common::failure::Failure;
 use cli_common::output::{Format, Table, warn};
+use domain::Epoch;
 use domain::limits::JOB_SUMMARY_BYTES_MAX;
-use domain::{Epoch, level};
 use serde::Serialize;
 use store::{Entry, LogId};
 use tenure_client::Client;
@@ -190,8 +190,7 @@ fn warn_of_missing_writes(address: &str, before: Option<&Point>, point: &Point) 
     }
 }
 
-/// Returns the record of a run. Its summary has the result, and then the warnings as far as they fit: below
-/// feature level 7 the cluster keeps them only there.
+/// Returns the record of a run. Its summary has the result, and then the warnings as far as they fit.
 fn job(passed: bool, result: &str, warnings: &[String], took: Duration) -> v1::Job {
     let mut summary = result.to_owned();
     for warning in warnings {
@@ -218,8 +217,7 @@ fn keep_warning(mut failed: v1::Job, last_run: &v1::LastJob) -> v1::Job {
 
 /// Records a run in the cluster. A failure of that is ignored: the age of the last recorded backup shows it.
 async fn record(client: &Client, sources: &Sources, job: v1::Job) {
-    // Below this feature level the cluster has no records of jobs.
-    if !sources.are_proven || sources.level < level::RELIABILITY.0 {
+    if !sources.are_proven {
         return;
     }
 

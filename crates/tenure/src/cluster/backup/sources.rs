@@ -12,7 +12,7 @@ use cli_common::failure::{Exit, Failure};
 use futures_util::future::join_all;
 use tenure_client::{Channel, Client};
 use tokio::time::timeout;
-use tonic::{Code, Response, Status};
+use tonic::{Response, Status};
 use wire::v1::backup_service_client::BackupServiceClient;
 use wire::v1::{self, DescribeBackupRequest, DescribeBackupResponse};
 
@@ -40,9 +40,7 @@ pub(super) struct Sources {
     pub(super) are_proven: bool,
     /// Ids of the clusters that theirs replaced. A node that joined later does not know them.
     pub(super) replaced: Vec<String>,
-    /// Feature level of their cluster.
-    pub(super) level: u32,
-    /// The cluster's record of the last run. It is empty if there is none, and at nodes before 0.5.0.
+    /// The cluster's record of the last run. It is empty if there is none.
     pub(super) last_run: v1::LastJob,
 }
 
@@ -87,13 +85,11 @@ pub(super) async fn sources(client: &Client, next_index: u64) -> Result<Sources,
         let leaves_gap = described.first_log_index > next_index;
         (Reverse(unproven_index), leaves_gap, described.leads)
     });
-    let level = found[0].described.point.as_ref().map_or(0, |point| point.level);
     let last_run = found.iter().find_map(|candidate| candidate.last_run.clone()).unwrap_or_default();
     Ok(Sources {
         nodes: found.into_iter().map(|candidate| (candidate.address, candidate.node)).collect(),
         are_proven,
         replaced,
-        level,
         last_run,
     })
 }
@@ -120,10 +116,6 @@ async fn candidates(client: &Client) -> Result<Vec<Candidate>, Failure> {
             }
             // The node has no data, or is out of service.
             Ok(_) => {}
-            Err(status) if status.code() == Code::Unimplemented => {
-                let message = format!("the node at {address} runs 0.1.0, which has no backups");
-                failures.push(Failure::new(Exit::Refused, "REFUSED", message, "tenure upgrade status"));
-            }
             Err(status) => failures.push(Failure::unreachable(&address, &status)),
         }
     }

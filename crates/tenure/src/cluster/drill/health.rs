@@ -32,11 +32,7 @@ pub enum Effect {
 /// Returns what a problem means for a drill. An unknown problem refuses every drill, and so do most critical
 /// ones.
 pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
-    let is_about = |node: &Node| match problem.subject.as_str() {
-        // A node before 0.4.0 names the subject only in its text.
-        "" => problem.what.starts_with(&format!("{} ", node.name)),
-        subject => subject == node.name,
-    };
+    let is_about = |node: &Node| problem.subject == node.name;
     let is_of_voter = || cluster.nodes.iter().any(|node| node.voter && is_about(node));
     let is_of_learner = || cluster.nodes.iter().any(is_about) && !is_of_voter();
 
@@ -110,7 +106,7 @@ pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
         // A learner never leads, so it needs no exchange.
         Code::ApiKeyUnusable | Code::ExchangeUnreachable if is_of_learner() => Effect::Harmless,
         Code::ApiKeyUnusable | Code::ExchangeUnreachable => Effect::UnfitNode,
-        Code::AccountClosed | Code::OrdersUnresolved | Code::BreakerOpen | Code::OrdersNotSent | Code::ComparisonFailed | Code::RowsUnreadable => {
+        Code::AccountClosed | Code::OrdersUnresolved | Code::BreakerOpen | Code::ComparisonFailed | Code::RowsUnreadable => {
             Effect::Trading
         }
         Code::LiquidationNear | Code::FlattenWaiting | Code::CountdownFailed | Code::ExchangeOverloaded | Code::IncomeUnread | Code::VerificationBehind | Code::SettingsUnread => {

@@ -6,7 +6,6 @@ use std::time::Instant;
 use anyhow::Result;
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::{Format, say, warn};
-use domain::level::RELIABILITY;
 use domain::limits::JOB_SUMMARY_BYTES_MAX;
 use serde::Serialize;
 use tenure_client::{Client, request_id};
@@ -145,14 +144,6 @@ impl Drill {
         duration_ms: u64,
         summary: &str,
     ) -> Result<(), String> {
-        let level = self.cluster.level;
-        let needed = RELIABILITY.0;
-        if level < needed {
-            return Err(format!(
-                "the drill is not recorded: the cluster has feature level {level}, and records need level {needed}; see `tenure upgrade status`"
-            ));
-        }
-
         let summary = summary[..summary.floor_char_boundary(JOB_SUMMARY_BYTES_MAX)].to_owned();
         let job = v1::Job { kind: kind.into(), passed, duration_ms, summary, warning: String::new() };
         let request = v1::RecordJobRequest {

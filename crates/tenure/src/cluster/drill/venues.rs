@@ -35,7 +35,7 @@ pub async fn ask(client: &Client, cluster: &Diagnosis, nodes: &[&Node]) -> Resul
                 "{name} at {api} cannot be asked for its venue check: {}; nothing was changed",
                 status.message()
             );
-            let next = "name all voters in --endpoints, with TLS and a login if they need them; each must run 0.3.0 or later";
+            let next = "name all voters in --endpoints, with TLS and a login if they need them";
             return Err(Failure::new(Exit::NoQuorum, "UNREACHABLE", message, next));
         }
     }

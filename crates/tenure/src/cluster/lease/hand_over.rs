@@ -28,7 +28,6 @@ pub(super) async fn run(
     HandOver { name, wait, why }: HandOver,
     format: Format,
 ) -> Result<()> {
-    client.require_state_level("a hand-over").await?;
     let question = format!("Stop the bot that holds {name}, so that its standby takes over?");
     let reason = Some(confirmed(client, why, &question).await?);
 

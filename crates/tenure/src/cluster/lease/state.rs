@@ -301,7 +301,6 @@ async fn replace(
     reason: v1::Reason,
     format: Format,
 ) -> Result<()> {
-    client.require_state_level("the state of a lease").await?;
     let holder = format!("{} ({})", domain::lease_state::IMPORT_HOLDER, actor());
     let lease = match client.try_acquire(&LeaseOptions::new(name, holder, TTL)).await? {
         Acquisition::Granted(lease) => lease,

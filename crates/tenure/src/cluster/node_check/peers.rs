@@ -183,7 +183,6 @@ async fn identify(security: &Security, login: &ConnectOptions, address: &str) ->
         member: node.member.unwrap_or_default(),
         version: node.version,
         cluster_id: header.unwrap_or_default().cluster_id,
-        // Version 0.1.0 has no users.
         enforces_rights: caller.is_ok_and(|caller| caller.get_ref().enforced),
     })
 }

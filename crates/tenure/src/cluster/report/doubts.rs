@@ -5,7 +5,6 @@
 
 use cli_common::output::rfc3339;
 use domain::level;
-use domain::limits::{HALTS_MAX, HALTS_PER_ACCOUNT_MAX, OUTAGES_MAX};
 use domain::reliability::spans::span;
 use wire::v1;
 
@@ -69,30 +68,6 @@ pub(super) fn notes(period: &v1::AvailabilityResponse) -> Vec<String> {
         notes.push(note.into());
     }
     notes
-}
-
-/// Returns the records that a node before 0.5.0 can have dropped, since it does not report them. Only a list
-/// that reaches up to now can show that there are too few for that.
-pub(super) fn lost_at_older_node(period: &v1::AvailabilityResponse, reaches_now: bool) -> v1::LostRecords {
-    // Records that overlap or follow each other are listed as one, so half of a limit counts as full.
-    let can_be_full = |listed: usize, limit: usize| !reaches_now || listed >= limit / 2;
-
-    let unrecorded = period.unknown.iter().find(|gap| gap.cause == "unrecorded");
-    let outages_until_unix_ms = unrecorded
-        .filter(|_| can_be_full(period.outages.len() + period.unknown.len(), OUTAGES_MAX))
-        .map(|gap| span(gap.at_unix_ms, gap.duration_ms).end);
-
-    let share = HALTS_PER_ACCOUNT_MAX.min(HALTS_MAX / period.trading.len().max(1));
-    let begins_late =
-        |account: &v1::AccountAvailability| account.recorded_ms < period.up_ms + period.downtime_ms;
-    let stops_until_unix_ms = period
-        .trading
-        .iter()
-        .filter(|account| begins_late(account) && can_be_full(account.stops.len(), share))
-        .map(|account| period.to_unix_ms.saturating_sub_unsigned(account.recorded_ms))
-        .max();
-
-    v1::LostRecords { outages_until_unix_ms, stops_until_unix_ms, take_overs_until_unix_ms: None }
 }
 
 /// Returns whether an audit record is that of the upgrade with which the records of stops have begun.

@@ -132,8 +132,8 @@ fn uncertainty(margin: f64, uncertain_ms: u64, recorded_ms: u64) -> Option<Strin
     could_miss.then(|| format!("up to {} more are in a total that the period cuts", duration(uncertain_ms)))
 }
 
-/// Below feature level 6 the history shows closures by outages and failovers, but not those by faults of an
-/// account. So it can only disprove the objective.
+/// Without records of stops the history shows closures by outages and failovers, but not those by faults of
+/// an account. So it can only disprove the objective.
 fn closures_by_outages(records: &Records, outages: &[Outage]) -> Verdict {
     let v1::AvailabilityResponse { to_unix_ms, up_ms, downtime_ms, .. } = records.leases;
     // For each account: the time that it was closed, and the end of its last closure. Closures can overlap.

@@ -10,12 +10,11 @@ use std::time::Duration;
 use cli_common::failure::{Exit, Failure};
 use domain::reliability::audits::{RECONCILED, is_reported};
 use domain::reliability::spans::{real_ms, span};
-use domain::{FeatureLevel, level};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tenure_client::{Channel, Client};
 use tokio::time::timeout;
-use tonic::{Code, Status};
+use tonic::Status;
 use wire::v1;
 
 use super::doubts;
@@ -92,11 +91,7 @@ pub(super) async fn read(
     to_ms: Option<i64>,
     needed: Audits,
 ) -> Result<Records, Failure> {
-    let (address, mut leases) = availability(client, from_ms, to_ms).await?;
-    if leases.lost.is_none() {
-        let reaches_now = to_ms.is_none_or(|to_ms| to_ms > leases.to_unix_ms);
-        leases.lost = Some(doubts::lost_at_older_node(&leases, reaches_now));
-    }
+    let (address, leases) = availability(client, from_ms, to_ms).await?;
 
     // The node that has answered knows the most, so it is asked first.
     let others = client.channels().map(|(other, _)| other.clone()).filter(|other| *other != address);
@@ -105,7 +100,7 @@ pub(super) async fn read(
         client.call_any(|c| async { Client::cluster(c).history(v1::HistoryRequest::default()).await }),
         client.call_any(|c| async { Client::cluster(c).status(v1::StatusRequest::default()).await }),
     )?;
-    let v1::StatusResponse { accounts, findings, verdicts, node, .. } = status;
+    let v1::StatusResponse { accounts, findings, verdicts, .. } = status;
     let has_no_desk = verdicts.is_empty() && accounts.is_empty() && leases.trading.is_empty();
 
     // Name what the report cannot show, so that a lack of records is not read as a lack of outages.
@@ -114,13 +109,6 @@ pub(super) async fn read(
         gaps.push(format!(
             "No quorum: the time since the last log entry at {address} is unknown, and may be an outage."
         ));
-    }
-    // An unknown feature level adds no note.
-    let level = FeatureLevel(node.map_or(u32::MAX, |node| node.level));
-    if level < level::RELIABILITY {
-        gaps.push("Outages are recorded from feature level 5 on: see tenure upgrade status.".into());
-    } else if level < level::TRADING_HALTS {
-        gaps.push("Stops of trading are recorded from feature level 6 on: see tenure upgrade status.".into());
     }
 
     let mut records =
@@ -167,11 +155,6 @@ pub(super) async fn availability(
         match answer.map(tonic::Response::into_inner) {
             Ok(answer) if answer.quorum => return Ok((address, answer)),
             Ok(answer) => unproven.push((address, answer)),
-            Err(status) if status.code() == Code::Unimplemented => {
-                let message =
-                    format!("the node at {address} runs a version before 0.3.0, which records no outages");
-                failures.push(Failure::new(Exit::Refused, "REFUSED", message, "tenure upgrade status"));
-            }
             Err(status) => failures.push(Failure::unreachable(&address, &status)),
         }
     }

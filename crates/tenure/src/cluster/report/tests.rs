@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use wire::v1;
 
 use super::document::{Document, Markup, duration, percent};
-use super::doubts::{lost_at_older_node, note_start_of_halts};
+use super::doubts::note_start_of_halts;
 use super::incident::{EVENT_CHARS_MAX, Incident, TIMELINE_AUDITS_MAX, latest_incident};
 use super::records::Records;
 use super::reliability::Reliability;
@@ -416,17 +416,6 @@ fn time_before_level_6_lacks_stops() {
         let mut records = desk_day(&[]);
         note_start_of_halts(&mut records.leases, &[audit(5, 1, action, subject)]);
         assert_eq!(met(&records, "accounts_open"), expected, "{action}: {subject}");
-    }
-}
-
-#[test]
-fn older_node_with_many_stops_is_doubted() {
-    for (listed, reaches_now, lost_until_ms) in [(499, true, None), (500, true, Some(1)), (0, false, Some(1))]
-    {
-        let mut period = desk_day(&[]).leases;
-        period.trading[0].recorded_ms -= 1;
-        period.trading[0].stops = vec![v1::TradingStop::default(); listed];
-        assert_eq!(lost_at_older_node(&period, reaches_now).stops_until_unix_ms, lost_until_ms);
     }
 }
 

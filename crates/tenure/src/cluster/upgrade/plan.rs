@@ -51,11 +51,22 @@ impl Plan {
         let all_new = nodes.iter().all(|node| runs_new(node));
         steps.push(Step { node: None, action: "tenure upgrade finish".into(), done: all_new && is_finished });
 
-        let (next, why) = next(cluster, &nodes, to, all_new && is_finished);
+        let (next, why) = if FeatureLevel(upgrade.level).is_served() || all_new {
+            next(cluster, &nodes, to, all_new && is_finished)
+        } else {
+            skipped_level(upgrade, to)
+        };
 
         let undo = way_back(upgrade, to, all_new);
         Self { to: to.into(), steps, next, why, undo, effects: Vec::new() }
     }
+}
+
+/// Returns the next step of a cluster whose feature level the new version does not serve, and its reason.
+fn skipped_level(upgrade: &Upgrade, to: &str) -> (Option<String>, String) {
+    let before = FeatureLevel::OLDEST_SERVED.first_version().expect("every level has a version");
+    let next = format!("upgrade all nodes to {before}, and run `tenure upgrade finish`");
+    (Some(next), format!("{to} serves no client at feature level {}", upgrade.level))
 }
 
 /// Returns how to go back. The old version can open the data until the feature level is raised.
@@ -146,14 +157,14 @@ mod tests {
 
     use super::*;
 
-    const OLD: &str = "0.1.0";
-    const NEW: &str = "0.2.0";
+    const OLD: &str = "0.6.0";
+    const NEW: &str = "0.7.0";
 
     fn plan(versions: [&str; 3], leader: u64, level: u32) -> Plan {
         plan_to(NEW, versions, leader, level)
     }
 
-    /// Builds the plan for an upgrade to a version whose feature level is 4. `versions` are those of nodes 1
+    /// Builds the plan for an upgrade to a version whose feature level is 9. `versions` are those of nodes 1
     /// to 3; an empty one stands for a node that does not answer.
     fn plan_to(to: &str, versions: [&str; 3], leader: u64, level: u32) -> Plan {
         let member =
@@ -176,9 +187,9 @@ mod tests {
         let all_new = versions == [to; 3];
         let upgrade = Upgrade {
             level,
-            newest_level: 4,
+            newest_level: 9,
             blocked: (!all_new).then(|| "a node runs 1".into()),
-            next: (level < 4).then(|| "tenure upgrade finish".into()),
+            next: (level < 9).then(|| "tenure upgrade finish".into()),
             members: Vec::new(),
         };
         Plan::new(&diagnosis::diagnose(answers.into(), 0).into(), &upgrade, to)
@@ -187,31 +198,37 @@ mod tests {
     #[test]
     fn leader_comes_last() {
         let order = |plan: &Plan| plan.steps.iter().filter_map(|step| step.node.clone()).collect::<Vec<_>>();
-        let begun = plan([OLD, OLD, OLD], 1, 3);
+        let begun = plan([OLD, OLD, OLD], 1, 8);
         assert_eq!(order(&begun), ["node2", "node3", "node1"]);
         assert!(begun.next.unwrap().starts_with("on node2"));
-        let half = plan([OLD, NEW, NEW], 1, 3);
+        let half = plan([OLD, NEW, NEW], 1, 8);
         assert!(half.next.unwrap().starts_with("on node1") && half.why.contains("leads"));
     }
 
     #[test]
+    fn unfinished_upgrade_comes_first() {
+        assert!(plan([OLD; 3], 1, 7).next.unwrap().starts_with("upgrade all nodes to 0.6.0"));
+        assert!(plan([NEW; 3], 1, 7).next.unwrap().starts_with("tenure upgrade finish"));
+    }
+
+    #[test]
     fn missing_node_must_return_first() {
-        assert_eq!(plan([NEW, "", OLD], 1, 3).next.unwrap(), "start node2");
+        assert_eq!(plan([NEW, "", OLD], 1, 8).next.unwrap(), "start node2");
     }
 
     #[test]
     fn finished_upgrade_has_no_way_back() {
-        let replaced = plan([NEW; 3], 1, 3);
+        let replaced = plan([NEW; 3], 1, 8);
         assert!(replaced.next.unwrap().contains("tenure upgrade finish") && replaced.undo.is_some());
-        let finished = plan([NEW; 3], 1, 4);
+        let finished = plan([NEW; 3], 1, 9);
         assert_eq!((finished.next, finished.undo), (None, None));
         assert!(finished.steps.iter().all(|step| step.done));
     }
 
     #[test]
     fn unchanged_level_keeps_the_way_back() {
-        let replaced = plan_to("0.2.1", ["0.2.1"; 3], 1, 4);
+        let replaced = plan_to("0.7.1", ["0.7.1"; 3], 1, 9);
         assert_eq!(replaced.next, None);
-        assert!(replaced.undo.unwrap().starts_with("install 0.2.0 or later"));
+        assert!(replaced.undo.unwrap().starts_with("install 0.7.0 or later"));
     }
 }

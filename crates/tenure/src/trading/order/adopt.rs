@@ -40,7 +40,6 @@ pub(super) async fn run(client: &Client, adopt: Adopt, format: Format) -> Result
     if !dry_run {
         require_reason(&why)?;
     }
-    client.require_state_level("an adoption").await?;
 
     let names = v1::AdoptRequest { account, strategy, ..v1::AdoptRequest::default() };
     let symbol = symbol.unwrap_or_default();

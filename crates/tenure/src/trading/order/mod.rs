@@ -230,7 +230,6 @@ fn new_order(order: NewOrder) -> v1::NewOrder {
 
 /// Acknowledges an unclaimed order, one that no bot knows, and prints it as it was before.
 async fn acknowledge(client: &Client, id: args::OrderName, reason: String, format: Format) -> Result<()> {
-    client.require_state_level("an acknowledgement").await?;
     let order = read::get(client, read::which(Some(id), None)).await?;
 
     let reason = Some(cli_common::audit::audit_reason(reason));

@@ -5,7 +5,7 @@
 
 use std::process::ExitCode;
 
-use domain::{FeatureLevel, level};
+use domain::FeatureLevel;
 use mimalloc::MiMalloc;
 use rand::SeedableRng;
 use rand::rngs::StdRng;
@@ -13,7 +13,7 @@ use rand::rngs::StdRng;
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 
-const USAGE: &str = "usage: books-checker [--level 7|8] --seed S [--planted NAME]";
+const USAGE: &str = "usage: books-checker [--level N] --seed S [--planted NAME]";
 
 fn main() -> ExitCode {
     consensus::abort_on_panic();
@@ -54,6 +54,5 @@ fn parse_arguments() -> Option<(u64, u32)> {
         }
     }
 
-    // An earlier level counts the fills of a backup twice.
-    Some((seed?, level)).filter(|_| (level::PROTECTION.0..=FeatureLevel::NEWEST.0).contains(&level))
+    Some((seed?, level)).filter(|_| (FeatureLevel::OLDEST_SERVED.0..=FeatureLevel::NEWEST.0).contains(&level))
 }

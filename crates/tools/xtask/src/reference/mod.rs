@@ -13,7 +13,6 @@ mod copies;
 mod limits;
 mod markdown;
 mod metrics;
-mod moved;
 mod reasons;
 mod settings;
 mod source;
@@ -61,11 +60,7 @@ pub(crate) fn fix() -> Result<bool> {
 
 /// Returns the path of each page, with the text that it should have.
 fn current_pages() -> Result<Vec<(String, String)>> {
-    let mut pages = Vec::from_iter(moved::pages());
-    for (page, generator) in PAGES {
-        pages.push((page.into(), current_text(page, generator)?));
-    }
-    Ok(pages)
+    PAGES.into_iter().map(|(page, generator)| Ok((page.into(), current_text(page, generator)?))).collect()
 }
 
 /// Returns the page as it should be: its text by hand, with newly generated blocks between the markers.

@@ -28,7 +28,7 @@ use domain::trading::futures::books::FuturesEntry;
 use domain::trading::futures::income::Income;
 use domain::trading::venue::{Instrument, Market, Venue};
 use domain::trading::{PositionKey, Total};
-use domain::{AccountId, Asset, LogTime, State, Symbol, level};
+use domain::{AccountId, Asset, LogTime, State, Symbol};
 use tokio::time::Instant;
 use venue::{ReadError, RowSubject};
 
@@ -85,11 +85,6 @@ impl Reconciler<'_> {
     ) -> Result<Verdicts, ReadError> {
         let statement = Arc::new(statement);
         let previous = mismatches.last_statement.replace(statement.clone());
-
-        // Below this feature level the log has no balances, so only the previous statement can show a change.
-        if !self.has_level(level::BALANCES) {
-            return Ok(Verdicts::of_changes(&statement, previous.as_deref()));
-        }
 
         self.record_opening(&statement, listed).await?;
         self.drop_outdated(mismatches);
@@ -437,13 +432,8 @@ impl Reconciler<'_> {
         self.record_balances(vec![opening]).await
     }
 
-    /// Proposes these entries once, and warns of each finding among them. Does nothing at a feature level
-    /// without balances.
+    /// Proposes these entries once, and warns of each finding among them.
     pub(super) async fn record_balances(&self, entries: Vec<BalanceEntry>) -> Result<(), ReadError> {
-        if !self.has_level(level::BALANCES) {
-            return Ok(());
-        }
-
         let account = &self.handle.account;
         let mut actions = Vec::with_capacity(entries.len());
         for entry in entries {
@@ -482,19 +472,6 @@ impl Mismatches {
 }
 
 impl Verdicts {
-    /// Marks the balances that have changed since the previous statement, at a feature level that logs none.
-    fn of_changes(statement: &Statement, previous: Option<&Statement>) -> Self {
-        let mut verdicts = Self::default();
-        let Some(previous) = previous else { return verdicts };
-
-        for (asset, actual) in &statement.balances {
-            if previous.balances.get(asset) != Some(actual) {
-                verdicts.assets.insert(asset.clone(), Verdict::Changed);
-            }
-        }
-        verdicts
-    }
-
     /// Returns the verdict on what every trade in a symbol changes: the balance of its base asset, or its
     /// position. `Missing` means that the comparison proves nothing about the symbol.
     pub(super) fn of_symbol(&self, symbol: &Symbol, instrument: &Instrument) -> Verdict {

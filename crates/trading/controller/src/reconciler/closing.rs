@@ -21,7 +21,7 @@ use domain::trading::flatten::{Residual, ResidualKind};
 use domain::trading::futures::PositionName;
 use domain::trading::venue::{Instrument, Market};
 use domain::trading::{BlockCause, PositionKey, Subject, Total, TradingBlock};
-use domain::{AccountId, Asset, Decimal, State, StrategyId, Symbol, level};
+use domain::{AccountId, Asset, Decimal, State, StrategyId, Symbol};
 use venue::{Holdings, RowSubject, UnreadableRow};
 
 use super::inquiry::needs_operator;
@@ -86,12 +86,6 @@ impl Pass<'_> {
         // either.
         let mut awaited = self.awaited.iter().filter(|(symbol, _)| self.halt(symbol).is_none());
         plan.waits_for = awaited.next().map(|(symbol, order)| awaiting(symbol, *order)).or(plan.waits_for);
-
-        // The log takes retries, and residuals of other kinds, only from this feature level on.
-        if self.state.level() < level::PROTECTION {
-            plan.retries.clear();
-            plan.residuals.iter_mut().for_each(|residual| residual.kind = ResidualKind::Final);
-        }
 
         // Retries that overlap could keep the flatten from ever ending.
         let mut awaited = self.awaited.values().filter_map(|id| self.state.orders().get(*id));

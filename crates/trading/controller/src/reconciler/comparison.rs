@@ -17,7 +17,7 @@ use domain::trading::journal::JournalAction;
 use domain::trading::journal::progress::Compared;
 use domain::trading::venue::Venue;
 use domain::trading::{BlockCause, LedgerEntry, TradingBlock};
-use domain::{AccountNumber, ListName, Serial, Symbol, level};
+use domain::{AccountNumber, ListName, Serial, Symbol};
 use futures_util::future::join;
 use planted::Bug;
 use tokio::time::{Instant, sleep};
@@ -316,10 +316,6 @@ impl Reconciler<'_> {
     /// Fails unless the key belongs to the account that was traded on before. The first call for an account
     /// logs its number. Returns the logged number if that is a former one.
     async fn check_account_number(&self, number: &AccountNumber) -> Result<Option<AccountNumber>, ReadError> {
-        if !self.has_level(level::LEDGERS) {
-            return Ok(None);
-        }
-
         // The log does not keep a number that another account has just got, so a new one is checked again.
         loop {
             let identity = self.controller.identify(self.handle, &*self.handle.adapter, number).await?;
@@ -341,7 +337,7 @@ impl Reconciler<'_> {
         let state = self.state();
         let balances = state.trading().balances.get(&self.handle.account);
         let has_no_finding = balances.is_some_and(|balances| balances.findings.is_empty());
-        state.level() >= level::RENUMBERING && mismatches.is_empty() && has_no_finding
+        mismatches.is_empty() && has_no_finding
     }
 
     /// Records the `listed` orders, and notes the `resting` ones that are missing. The list was requested at

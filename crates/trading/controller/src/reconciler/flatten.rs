@@ -18,7 +18,7 @@ use domain::orders::id::OrderId;
 use domain::trading::command::TradingAction;
 use domain::trading::flatten::Residual;
 use domain::trading::{PositionKey, Subject, Total};
-use domain::{Action, Symbol, level};
+use domain::{Action, Symbol};
 use tokio::time::Instant;
 use venue::{Holdings, Purpose, ReadError, ReadKind};
 
@@ -103,9 +103,8 @@ impl Reconciler<'_> {
         self.controller.check_sender(self.term, self.handle).map_err(|reason| reason.0)?;
         // An exit may pass a breaker that failures have opened. Only closing orders on futures count as
         // exits.
-        let passes_breaker = self.is_futures && self.has_level(level::PROTECTION);
         exchange
-            .admit(if passes_breaker { Purpose::Exit } else { Purpose::Order })
+            .admit(if self.is_futures { Purpose::Exit } else { Purpose::Order })
             .map_err(|reason| reason.0)?;
 
         // The rules have the largest market order. The flatten waits for them only briefly, and then goes by

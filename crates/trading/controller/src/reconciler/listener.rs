@@ -10,7 +10,6 @@
 
 use std::sync::atomic::Ordering;
 
-use domain::level;
 use domain::orders::StopKind;
 use domain::orders::table::VenueName;
 use domain::trading::balance::BalanceEntry;
@@ -157,12 +156,8 @@ impl Reconciler<'_> {
     }
 
     /// Has those stops queried whose events have left their terms unknown. Until then they give no cover, and
-    /// cannot be adopted. At earlier feature levels the log would not take the terms.
+    /// cannot be adopted.
     fn query_unknown_stops(&self, stops: &[VenueName]) {
-        if stops.is_empty() || !self.has_level(level::PROTECTION) {
-            return;
-        }
-
         for name in stops {
             let id = {
                 let state = self.state();

@@ -3,8 +3,7 @@
 //! A [`TradingBlock`] refuses the new orders of one symbol or of the whole account, and names its cause. Each
 //! round derives the blocks from the reconciler's progress, and proposes those that differ from the log.
 //!
-//! The account must never open before the log has the blocks of its symbols. Below feature level 5 there are
-//! no blocks, and it opens with its last symbol.
+//! The account must never open before the log has the blocks of its symbols.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +11,7 @@ use domain::orders::id::OrderId;
 use domain::orders::status::{flags, is_unresolved};
 use domain::trading::command::TradingAction;
 use domain::trading::{BlockCause, TradingBlock, TradingBlocks};
-use domain::{Action, Symbol, level};
+use domain::{Action, Symbol};
 use tokio::sync::watch;
 
 use super::Reconciler;
@@ -82,7 +81,6 @@ impl Reconciler<'_> {
 
         let mut blocks = BTreeMap::new();
         let mut has_unread = false;
-        let mut are_all_open = true;
         for (symbol, state) in &mut self.progress.lock().symbols {
             let Some(block) = state.try_open(blocking_orders.get(symbol).copied()) else { continue };
             // A symbol that has left the desk takes no orders anyway, and needs no block.
@@ -90,13 +88,7 @@ impl Reconciler<'_> {
             if is_in_desk {
                 blocks.insert(symbol.clone(), block);
                 has_unread |= state.is_unread();
-                are_all_open &= state.is_open();
             }
-        }
-
-        // A log without blocks can only open all symbols together.
-        if !self.has_level(level::BLOCKS) {
-            return are_all_open.then(BTreeMap::new);
         }
 
         // Most reads end within the grace period. A bot that waits for the account then meets no blocked
@@ -142,11 +134,7 @@ impl Reconciler<'_> {
 
     /// Returns whether an unknown order blocks its symbol until its outcome is known.
     fn closes_on_unknown(&self) -> bool {
-        let is_configured = self
-            .configuration()
-            .account(&self.handle.account)
-            .is_some_and(|account| account.close_on_unknown);
-        is_configured || !self.has_level(level::UNKNOWN_ORDERS_CLOSE_NOTHING)
+        self.configuration().account(&self.handle.account).is_some_and(|account| account.close_on_unknown)
     }
 
     /// Proposes the difference between the logged blocks of the symbols and these. Returns whether the log
@@ -180,10 +168,6 @@ impl Reconciler<'_> {
 
     /// Logs the block of the whole account, or its end. Returns whether the log has it now.
     async fn log_account_block(&self, is_taken_over: bool) -> bool {
-        if !self.has_level(level::BLOCKS) {
-            return true;
-        }
-
         // A fault, such as a refused key or a pause, goes before an unfinished take-over.
         let logged = self.logged_blocks().account;
         let mut block = self.handle.block_after(logged.as_ref());

@@ -5,7 +5,6 @@
 //! a dead bridge at this node must never refuse their orders. Other adapters do not tell the two apart, so
 //! their failures count for nothing.
 
-use domain::level;
 use domain::orders::report::Text;
 use domain::trading::Phase;
 use domain::trading::command::TradingAction;
@@ -27,7 +26,7 @@ impl Reconciler<'_> {
             let interval = exchange.shortest_interval(&[ReadKind::Holdings], accounts, POLL_LOAD_PERCENT);
             sleep(interval.max(POLL_INTERVAL)).await;
 
-            if !self.has_level(level::DIRECT_BREAKERS) || !self.is_exchange_in_doubt() {
+            if !self.is_exchange_in_doubt() {
                 were_failing = false;
                 continue;
             }

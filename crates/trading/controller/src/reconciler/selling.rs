@@ -15,7 +15,7 @@ use domain::orders::{Side, Status};
 use domain::trading::flatten::ResidualKind;
 use domain::trading::venue::Instrument;
 use domain::trading::{BlockCause, PositionKey, Total};
-use domain::{Asset, Decimal, level};
+use domain::{Asset, Decimal};
 
 use super::closing::{Pass, Plan, SkipReason, UNOWNED, awaiting, dust, is_in_scope, residual, wait};
 
@@ -58,7 +58,7 @@ impl Pass<'_> {
         let blocks =
             trading.reconciled.blocks.get(self.account).into_iter().flat_map(|blocks| &blocks.symbols);
         for (symbol, block) in blocks.filter(|(symbol, _)| is_in_scope(self.subject, symbol, None)) {
-            if block.cause == BlockCause::Unread && self.state.level() >= level::PROTECTION {
+            if block.cause == BlockCause::Unread {
                 plan.waits_for.get_or_insert_with(|| format!("{symbol}: {block}"));
             }
         }

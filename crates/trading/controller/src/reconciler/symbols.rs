@@ -117,10 +117,6 @@ impl SymbolState {
         self.stage == Stage::Unread
     }
 
-    pub(super) fn is_open(&self) -> bool {
-        self.stage == Stage::Open
-    }
-
     /// Returns whether no read is requested, and the last one is old enough for the sweep.
     fn is_idle(&self) -> bool {
         self.requested.is_none() && self.read_at.is_none_or(|read_at| read_at.elapsed() >= SWEEP_AGE_MIN)

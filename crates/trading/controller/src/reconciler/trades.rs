@@ -17,7 +17,7 @@ use domain::orders::table::Row;
 use domain::trading::LedgerEntry;
 use domain::trading::futures::books::FuturesEntry;
 use domain::trading::journal::List;
-use domain::{Symbol, VenueOrderId, level};
+use domain::{Symbol, VenueOrderId};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tokio::task::yield_now;
@@ -106,14 +106,14 @@ impl Reconciler<'_> {
     }
 
     /// Reads and records the trades of a symbol, page by page. `reservation` covers the first page. Returns
-    /// whether the exchange knows the symbol; without a cursor at this feature level nothing is read, and it
-    /// counts as known.
+    /// whether the exchange knows the symbol.
     async fn read_symbol<'a>(
         &'a self,
         symbol: &Symbol,
         mut reservation: Reservation<'a>,
     ) -> Result<Listing, ReadError> {
-        while let Some(from) = self.cursor(symbol) {
+        loop {
+            let from = self.cursor(symbol);
             let page = self.query_uncounted(self.handle.adapter.trades(symbol, &from)).await?;
             drop(reservation);
             let Some(Trades { trades, unreadable, read_to, has_more, lost }) = page else {
@@ -152,26 +152,20 @@ impl Reconciler<'_> {
         Ok(Listing::Known)
     }
 
-    /// Returns the start of the unread trades; `None` if the feature level has no cursor for the symbol.
-    fn cursor(&self, symbol: &Symbol) -> Option<TradesFrom> {
+    /// Returns the start of the unread trades.
+    fn cursor(&self, symbol: &Symbol) -> TradesFrom {
         let state = self.state();
         let trading = state.trading();
         let account = &self.handle.account;
 
-        let is_in_desk = trading.configuration.instrument(self.handle.venue(), symbol).is_some();
-        let needed_level = if is_in_desk { level::LEDGERS } else { level::CURSORS_OF_ALL_SYMBOLS };
-        if state.level() < needed_level {
-            return None;
-        }
-
         if let Some(cursor) = trading.ledgers.read_to(account, symbol) {
-            return Some(TradesFrom::After(cursor.clone()));
+            return TradesFrom::After(cursor.clone());
         }
 
         // A first read does not fetch years of history: the opening balances contain all earlier trades.
         match trading.balances.get(account) {
-            Some(balances) => Some(TradesFrom::Time(balances.opened_ms)),
-            None => Some(TradesFrom::Now),
+            Some(balances) => TradesFrom::Time(balances.opened_ms),
+            None => TradesFrom::Now,
         }
     }
 

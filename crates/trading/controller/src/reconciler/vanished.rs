@@ -7,7 +7,6 @@
 
 use std::collections::BTreeSet;
 
-use domain::level;
 use domain::orders::StopKind;
 use domain::orders::id::OrderId;
 use domain::orders::order::Order;
@@ -66,7 +65,7 @@ impl Reconciler<'_> {
         if self.may_vanish(order) {
             return self.has_ended(order).then(|| cluster_report(order, Fact::Ended));
         }
-        self.has_level(level::RESOLUTIONS).then(|| cluster_report(order, Fact::Forgotten))
+        Some(cluster_report(order, Fact::Forgotten))
     }
 
     /// Returns whether an order is so old that the exchange drops it when it closes.

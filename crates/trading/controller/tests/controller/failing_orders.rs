@@ -175,12 +175,3 @@ async fn refusals_without_a_price_count() {
     }
     assert_eq!(failing(&harness).await, ["all: a limit needs a market price, and the cluster has none"]);
 }
-
-/// Feature level 6 has no command that counts a rejection. The rejection itself must still be recorded.
-#[tokio::test(start_paused = true)]
-async fn nothing_counts_before_the_upgrade() {
-    let mut harness = Harness::open_at_level(6).await;
-    reject(&mut harness, 1, UNHEARD_OF).await;
-    assert_eq!(harness.unresolved().await, 0);
-    assert!(harness.leading().await.local().trading().failures.is_empty());
-}

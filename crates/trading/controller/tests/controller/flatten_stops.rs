@@ -260,8 +260,8 @@ async fn position_outlasts_the_desk_file() {
     assert_eq!(harness.spot_balance(SYMBOL, "0").await, parse("0"));
 }
 
-/// Failures open the breaker between the cancel of the stop and the sale. The stop must be placed again without
-/// waiting for the end of the pause, however short that is.
+/// Failures open the breaker between the cancel of the stop and the sale. The stop must be placed again
+/// without waiting for the end of the pause, however short that is.
 #[tokio::test(start_paused = true)]
 async fn stop_returns_past_failed_breaker() {
     for pause_ms in [12_000, 300_000] {

@@ -85,14 +85,6 @@ impl Harness {
         Self::open_in(Cluster::founded(3).await, settings, 1).await
     }
 
-    /// Returns a harness that is open for orders, in a cluster at an older feature level.
-    pub(crate) async fn open_at_level(level: u32) -> Self {
-        let mut cluster = Cluster::new();
-        cluster.levels = (1..=3).map(|node| (node, domain::FeatureLevel(level))).collect();
-        cluster.found(3).await;
-        Self::open_in(cluster, json!({}), 1).await
-    }
-
     /// Returns a harness that is open for orders in this many symbols.
     pub(crate) async fn with_symbols(count: usize) -> Self {
         Self::open_in(Cluster::founded(3).await, json!({}), count).await

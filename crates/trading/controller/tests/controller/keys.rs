@@ -8,7 +8,6 @@ use std::time::Duration;
 use controller::limits::KEY_INTERVAL_REFUSED;
 use controller::{Keys, NewKey};
 use domain::NodeId;
-use domain::trading::Phase;
 use serde_json::json;
 use tokio::time::sleep;
 use venue::ApiKey;
@@ -104,19 +103,6 @@ async fn invalid_new_key_is_never_used() {
         assert!(fault(&keys).contains("new key is not used"), "{}", fault(&keys));
         harness.place_resting().await;
     }
-}
-
-/// At feature level 4 a refused key stops trading through the circuit breaker. A new key that passes its
-/// check must end that phase.
-#[tokio::test(start_paused = true)]
-async fn new_key_ends_failed_authentication() {
-    let mut harness = Harness::open_at_level(4).await;
-    let gateway = &harness.gateways[&harness.cluster.leader().await];
-    gateway.key.set(ApiKey::new("revoked", "x").expect("a key"));
-    harness.until_phase(Phase::Unauthorized).await;
-    assert!(offer(&Keys::watch(gateway.controller.clone()), gateway, ACCOUNTS[0]).await);
-    harness.until_reconciled().await;
-    harness.place_resting().await;
 }
 
 /// Three nodes probe the exchange every 5 s, which gives 12 requests in 20 s. The checks of their keys may

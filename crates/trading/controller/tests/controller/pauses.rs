@@ -133,18 +133,3 @@ async fn order_count_holds_back_no_cancel() {
     harness.until_status(resting, &[Status::Canceled]).await;
     assert_eq!(harness.breaker_phase().await, None);
 }
-
-/// These feature levels cannot log the pause of 3 s. The leader must still withhold an order after 2 s, and
-/// send one after 4 s.
-#[tokio::test(start_paused = true)]
-async fn leader_obeys_pauses_at_older_levels() {
-    for (level, signal) in [(3, "too_many_requests"), (4, "too_many_orders")] {
-        let mut harness = Harness::open_at_level(level).await;
-        refuse_order(&mut harness, signal, 3).await;
-        sleep(Duration::from_secs(2)).await;
-        let held = harness.buy().await;
-        harness.until_status(held, &[Status::Denied]).await;
-        sleep(Duration::from_secs(2)).await;
-        harness.place_resting().await;
-    }
-}

@@ -266,17 +266,3 @@ async fn close_on_unknown_closes_one_symbol() {
     within(30, "all symbols open", async || harness.is_all_open().await).await;
     assert_eq!(harness.status(lost).await, Status::NeverPlaced);
 }
-
-/// Feature level 4 cannot block single symbols. So the account must stay closed until its unknown order is
-/// resolved.
-#[tokio::test(start_paused = true)]
-async fn below_level_5_account_opens_whole() {
-    let mut harness = Harness::open_at_level(4).await;
-    assert_eq!(harness.queries("myTrades").await, 1);
-    harness.fault_next("POST", &json!("drop_request")).await;
-    let lost = harness.buy().await;
-    harness.until_status(lost, &[Status::SubmitUnknown]).await;
-    harness.kill_leader().await;
-    harness.until_reconciled().await;
-    assert_eq!(harness.status(lost).await, Status::NeverPlaced);
-}

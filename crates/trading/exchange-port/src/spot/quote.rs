@@ -2,11 +2,10 @@
 //! of a quantity.
 //!
 //! A buy goes to the exchange as it is, so that the minimum notional and the whole balance work. The desk
-//! counts it with a quantity that is a little too great. A sale, a buy that this makes fail, and any such
-//! order below feature level 6 are *converted* to a quantity.
+//! counts it with a quantity that is a little too great. A sale, and a buy that this makes fail, are
+//! *converted* to a quantity.
 
 use rust_decimal::Decimal;
-use tenure_client::ORDER_OPTIONS_LEVEL;
 use tenure_client::v1::{self, Side};
 use tokio::time::timeout_at;
 
@@ -27,7 +26,7 @@ impl Port {
         amount: Decimal,
         deadline: Deadline,
     ) -> Result<v1::NewOrder, Refusal> {
-        if order.side() == Side::Sell || !self.has_level(ORDER_OPTIONS_LEVEL, deadline).await? {
+        if order.side() == Side::Sell {
             return self.converted(order, amount, deadline).await;
         }
 

@@ -58,8 +58,7 @@ pub(super) async fn key_permissions(port: &Port, deadline: Deadline) -> Result<R
             None => return Ok(Reply::Raw(answer)),
         },
         Err(refusal) if refusal.code != UNSUPPORTED => return Err(refusal),
-        // A host without a wallet, or a leader of 0.3.0, cannot show the permissions. The key of a gateway
-        // account is made to trade.
+        // A host without a wallet cannot show the permissions. The key of a gateway account is made to trade.
         Ok(_) | Err(_) => true,
     };
 

@@ -206,7 +206,7 @@ mod tests {
         assert_eq!(summary, "NEW NEW, TRADE PARTIALLY_FILLED, TRADE FILLED");
     }
 
-    /// Below feature level 7 the log lacks the trigger price. The bot must not take the stop for an order.
+    /// The log can lack the trigger price. The bot must not take the stop for an order.
     #[test]
     fn external_stop_shows_without_its_trigger() {
         let external =

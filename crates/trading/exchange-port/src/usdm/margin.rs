@@ -4,8 +4,8 @@
 //! the proof that it was not executed.
 
 use serde_json::{Number, Value, json};
+use tenure_client::Error;
 use tenure_client::v1::{self, MarginType};
-use tenure_client::{Error, FUTURES_ORDERS_LEVEL};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::routes::POSITION_MARGIN;
@@ -29,7 +29,6 @@ pub(super) async fn add(port: &Port, params: &Params, deadline: Deadline) -> Res
     // `true` makes the parameter required, so the default never applies.
     let amount = amount(params, "amount", true)?.unwrap_or_default().to_string();
     let position_side = position_side(params)?;
-    port.require_level("positionMargin", FUTURES_ORDERS_LEVEL, deadline).await?;
 
     // The cluster checks this too, but blames the symbol, which the bot would be told is invalid.
     let (_, margin_type) = margin_of(&*port.current_desk().await, symbol)?;

@@ -306,26 +306,6 @@ mod tests {
         }
     }
 
-    /// `GTE_GTC` adds nothing to `closePosition`, nor `priceProtect` to an order without a trigger.
-    #[test]
-    fn new_options_need_level_7() {
-        let stop = "algoType=CONDITIONAL&type=STOP_MARKET&triggerPrice=2";
-        let trailing = "algoType=CONDITIONAL&type=TRAILING_STOP_MARKET&callbackRate=1";
-        let limit = "type=LIMIT&quantity=1&price=2";
-        for (family, kind, more, name) in [
-            (Family::Stops, trailing, "quantity=1&selfTradePreventionMode=EXPIRE_MAKER", Some(TRAILING_TYPE)),
-            (Family::Stops, stop, "quantity=1&priceProtect=TRUE", Some("priceProtect")),
-            (Family::Stops, stop, "quantity=1&timeInForce=GTE_GTC", Some("GTE_GTC")),
-            (Family::Orders, limit, "timeInForce=GTD&goodTillDate=1000", Some("GTD")),
-            (Family::Stops, stop, "closePosition=true&timeInForce=GTE_GTC", None),
-            (Family::Orders, limit, "timeInForce=GTC&priceProtect=true", None),
-        ] {
-            let params = Params::of_rest(&format!("symbol=BTCUSDT&side=SELL&{kind}&{more}"), "").unwrap();
-            let needed = placement(family, &params, Deadline::from_now()).unwrap().needed_level();
-            assert_eq!(needed, name.map(|name| (name, 7)), "{more}");
-        }
-    }
-
     /// A quantity beside `closePosition` gets -1106, "sent when not required".
     #[test]
     fn closing_stop_has_no_quantity() {

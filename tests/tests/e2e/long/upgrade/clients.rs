@@ -14,11 +14,11 @@ use crate::long::fixture_desk::example_of;
 
 /// Every build of the tests proves that the programs still compile.
 #[allow(dead_code, clippy::needless_update, reason = "a user's program, whose messages can get new fields")]
-#[path = "../../../../fixtures/clients/0.4.0/desk.rs"]
+#[path = "../../../../fixtures/clients/0.6.0/desk.rs"]
 mod written_for_0_4_0;
 
 #[allow(dead_code, clippy::needless_update, reason = "as above")]
-#[path = "../../../../fixtures/clients/0.5.0/standby.rs"]
+#[path = "../../../../fixtures/clients/0.6.0/standby.rs"]
 mod written_for_0_5_0;
 
 #[allow(dead_code, clippy::needless_update, reason = "as above")]
@@ -26,7 +26,7 @@ mod written_for_0_5_0;
 mod written_for_0_6_0;
 
 const PROGRAMS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/clients");
-const PYTHON_PROGRAMS: [&str; 3] = ["0.4.0/desk.py", "0.5.0/standby.py", "0.6.0/halt.py"];
+const PYTHON_PROGRAMS: [&str; 3] = ["0.6.0/desk.py", "0.6.0/standby.py", "0.6.0/halt.py"];
 
 #[test]
 #[ignore = "heavy; see `cargo xtask --help`"]

@@ -61,7 +61,7 @@ const RELEASED_COMMANDS: [&[&str]; 17] = [
     &["history"],
     &["member", "list"],
     &["lease", "list"],
-    &["config", "show"],
+    &["desk", "show"],
     &["order", "list", "--limit", "5"],
     &["kill-switch", "show"],
     &["mode", "show"],

@@ -19,7 +19,7 @@ fn setup_extends_cluster_of_last_release() {
         folder.add_futures_account("sim").await?;
         folder.apply().await?;
 
-        let desk = folder.login("operator/admin.token")?.json(&["config", "show"]).await?;
+        let desk = folder.login("operator/admin.token")?.json(&["desk", "show"]).await?;
         ensure!(desk["configuration"]["strategies"]["trend"]["standbys_min"] == 1, "{desk}");
         Ok(())
     });

@@ -211,9 +211,9 @@ fn throw_away_nodes_end_with_drill() {
     });
 }
 
-/// A single node runs on the data of format 4, whose feature level has no records of drills.
+/// A single node runs on old data, whose feature level is not served, but takes backups.
 #[test]
-fn drill_below_level_5_is_not_recorded() {
+fn old_data_are_backed_up_and_restored() {
     suite::parallel(async {
         let (ports, directories) = (Ports::claim()?, Directories::new()?);
         let data = directories.root.path().join("old");
@@ -224,8 +224,9 @@ fn drill_below_level_5_is_not_recorded() {
         formats::active(&cli).await?;
         run(&cli, &format!("member update 1 --api {}", node.file.api())).await?.expect(0, "")?;
         directories.back_up(&cli).await?;
+        run(&cli, "upgrade finish --reason test --yes").await?.expect(0, "")?;
         let ran = run(&cli, &directories.drill("")).await?.expect(0, "")?;
-        ensure!(ran.json()?["recorded"] == false && ran.stderr.contains("feature level 4"), "{ran:?}");
+        ensure!(ran.json()?["recorded"] == true, "{ran:?}");
         let alone = run(&cli, FAILOVER).await?.expect(8, "UNHEALTHY")?;
         ensure!(alone.stderr.contains("one voter"), "{alone:?}");
 

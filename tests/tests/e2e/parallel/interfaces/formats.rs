@@ -351,6 +351,11 @@ fn read_expected(format: &Path) -> Result<Expected> {
     let mut expected: Expected = serde_json::from_slice(&std::fs::read(format.join(EXPECTED))?)?;
     let desks = expected.commands.iter_mut().filter_map(|printed| printed.json.get_mut("configuration"));
     desks.for_each(forget_retired_keys);
+
+    // Older releases have recorded `tenure desk` under another name.
+    for printed in expected.commands.iter_mut().filter(|printed| printed.command[0] == "config") {
+        printed.command[0] = "desk".into();
+    }
     Ok(expected)
 }
 
@@ -379,8 +384,8 @@ async fn finish_upgrade(node: &Node) -> Result<()> {
     Ok(())
 }
 
-/// Fails unless the node has all expected data. It also increments the counters and acquires a new lease, and
-/// updates `expected` for the next call.
+/// Fails unless the node has all expected data. At a level that is served it also increments the counters and
+/// acquires a new lease, and updates `expected` for the next call.
 async fn check_data(node: &Node, expected: &mut Expected) -> Result<()> {
     let cli = Cli::new(&[node.file.api()]);
     active(&cli).await?;
@@ -395,17 +400,24 @@ async fn check_data(node: &Node, expected: &mut Expected) -> Result<()> {
     }
     redis.ask(&["SELECT", "0"]).await?;
 
-    for Counter { key, count } in &mut expected.counters {
-        *count += 1;
-        let found = redis.ask(&["INCR", key]).await?.integer()?;
-        ensure!(found == *count, "{key} is {found} instead of {count}");
+    for Counter { key, count } in &expected.counters {
+        let found = redis.ask(&["GET", key]).await?;
+        ensure!(
+            found == Reply::Bulk(count.to_string().into_bytes()),
+            "{key} is {found:?} instead of {count}"
+        );
     }
 
     for Lease { name, holder, token } in &expected.leases {
         let found = redis.ask(&["LEASE.TOKEN", name, holder]).await?;
         ensure!(found == Reply::Integer(*token), "the lease {name} of {holder}: {found:?}");
     }
-    for RecordedReply { request, reply } in &expected.answers {
+
+    let level = cli.json(&["upgrade", "status"]).await?["level"].as_u64().context("a level is a number")?;
+    let is_served = level + 1 >= u64::from(wire::FORMAT_VERSION);
+
+    // Some of these requests are writes that change nothing.
+    for RecordedReply { request, reply } in expected.answers.iter().filter(|_| is_served) {
         let found = RecordedReply::ask(&mut redis, request.clone()).await?.reply;
         ensure!(found == *reply, "{request:?} is answered with {found} instead of {reply}");
     }
@@ -420,12 +432,11 @@ async fn check_data(node: &Node, expected: &mut Expected) -> Result<()> {
         ensure!(login.works(&node.file).await? == login.is_valid, "{login:?} no longer holds");
     }
 
-    // A new token must exceed every token that the old build has granted.
-    let name = format!("new:{}", expected.token_max);
-    let grant = redis.ask(&["LEASE.ACQUIRE", &name, "holder", "PX", "60000"]).await?;
-    let token = grant.array()?[1].integer()?;
-    ensure!(token > expected.token_max, "token {token} after {}", expected.token_max);
-    expected.token_max = token;
+    if is_served {
+        check_writes(&mut redis, expected).await?;
+    } else {
+        check_refusals(&cli, &mut redis).await?;
+    }
 
     // The changes of leadership must be the recorded ones, followed by those of this test.
     let history = cli.json(&["history"]).await?;
@@ -437,6 +448,35 @@ async fn check_data(node: &Node, expected: &mut Expected) -> Result<()> {
             .zip(history)
             .all(|(recorded, present)| first_missing(present, recorded).is_none());
     ensure!(is_continued, "{history:?} does not begin with {:?} and end with the present", expected.tenures);
+    Ok(())
+}
+
+async fn check_writes(redis: &mut Connection, expected: &mut Expected) -> Result<()> {
+    for Counter { key, count } in &mut expected.counters {
+        *count += 1;
+        let found = redis.ask(&["INCR", key]).await?.integer()?;
+        ensure!(found == *count, "{key} is {found} instead of {count}");
+    }
+
+    // A new token must exceed every token that the old build has granted.
+    let name = format!("new:{}", expected.token_max);
+    let grant = redis.ask(&["LEASE.ACQUIRE", &name, "holder", "PX", "60000"]).await?;
+    let token = grant.array()?[1].integer()?;
+    ensure!(token > expected.token_max, "token {token} after {}", expected.token_max);
+    expected.token_max = token;
+    Ok(())
+}
+
+/// Fails unless writes are refused with the command that ends that, and health says so.
+async fn check_refusals(cli: &Cli, redis: &mut Connection) -> Result<()> {
+    let refused = redis.call(&["SET", "new", "1"]).await?;
+    ensure!(refused.error().is_some_and(|error| error.contains("tenure upgrade finish")), "{refused:?}");
+
+    let refused = cli.run(&["lease", "acquire", "new", "--holder", "bot", "--ttl", "5s"]).await?;
+    ensure!(refused.code != 0 && refused.stderr.contains("tenure upgrade finish"), "{refused:?}");
+
+    let health = cli.run(&["check", "health"]).await?;
+    ensure!(health.code == 2 && health.stdout.contains("refuses all writes"), "{health:?}");
     Ok(())
 }
 

@@ -35,7 +35,7 @@ pub(crate) struct Books {
 impl Books {
     pub(crate) async fn read(cli: &Cli, accounts: &[&str]) -> Result<Self> {
         let ask = async |line: &str| Printed::run(cli, line.split(' ').map(str::to_owned).collect()).await;
-        let desk = ask("config show").await?.json["configuration"].take();
+        let desk = ask("desk show").await?.json["configuration"].take();
         ensure!(desk.is_object(), "the cluster has no desk");
 
         let orders = ask("order list --limit 1000").await?.json;

@@ -58,7 +58,7 @@ fn node_check_names_the_fault() {
             }
         }
 
-        let missing = cli.run_json(&["config", "check", "no-such-file.toml"]).await?;
+        let missing = cli.run_json(&["node", "check", "--file-only", "no-such-file.toml"]).await?;
         ensure!(
             missing.code == 1 && missing.error()?["message"].to_string().contains("no-such-file.toml"),
             "{missing:?}"
@@ -80,24 +80,20 @@ fn file_only_accepts_another_machines_file() {
         let (directory, cli) = (tempfile::tempdir()?, Cli::new(&[]));
         let file = directory.path().join("node.toml");
         let path = file.to_str().expect("a temporary directory has a plain name");
-        let lenient: [&[&str]; 2] = [&["config", "check", path], &["node", "check", path, "--file-only"]];
+        let lenient = ["node", "check", path, "--file-only"];
 
         for (added_lines, cause) in ELSEWHERE {
             std::fs::write(&file, format!("{GOOD}{added_lines}"))?;
             let strict = cli.run(&["node", "check", path]).await?;
             let names_both = strict.stderr.contains(cause) && strict.stderr.contains("--file-only");
             ensure!(strict.code == 1 && names_both, "{added_lines}: {strict:?}");
-            for command in lenient {
-                let checked = cli.run(command).await?;
-                ensure!(checked.code == 0 && checked.stdout.contains("ok"), "{added_lines}: {checked:?}");
-            }
+            let checked = cli.run(&lenient).await?;
+            ensure!(checked.code == 0 && checked.stdout.contains("ok"), "{added_lines}: {checked:?}");
         }
 
         std::fs::write(&file, format!("{GOOD}nonsense = 1"))?;
-        for command in lenient {
-            let checked = cli.run(command).await?;
-            ensure!(checked.code == 1 && checked.stderr.contains("nonsense"), "{checked:?}");
-        }
+        let checked = cli.run(&lenient).await?;
+        ensure!(checked.code == 1 && checked.stderr.contains("nonsense"), "{checked:?}");
         Ok(())
     });
 }

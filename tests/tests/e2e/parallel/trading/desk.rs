@@ -170,8 +170,12 @@ fn desk_file_errors_name_the_line() {
 
         // `config check` is for the config file of a node, and must point to the right command.
         let file = desk.file(EXAMPLE)?;
-        let check =
-            desk.cli.run_json(&["config", "check", path_text(&file)]).await?.expect(1, "ERROR")?.error()?;
+        let check = desk
+            .cli
+            .run_json(&["node", "check", "--file-only", path_text(&file)])
+            .await?
+            .expect(1, "ERROR")?
+            .error()?;
         ensure!(check["next"].as_str().is_some_and(|next| next.contains("desk apply")), "{check}");
 
         let missing = ["desk", "apply", "no-such-file.toml", "--reason", "test"];

@@ -203,22 +203,19 @@ fn drill_settles_facts_and_leaves_nothing() {
     });
 }
 
-/// The exchange gives the other answer to each question that the drill settles about stops, aliases and
-/// streams. Tenure can live with each, so none fails.
+/// The exchange gives the other answer to each question that the drill settles about stops and streams.
+/// Tenure can live with each, so none fails.
 #[test]
 fn drill_reports_the_other_answers() {
     suite::parallel(async {
         let desk = Desk::start(Setup { lease: "unused", node_count: 1, ..Setup::futures_example() }).await?;
-        let other =
-            json!({"lenient_closing_stops": true, "shared_v3_alias": true, "silent_streams": "query"});
+        let other = json!({"lenient_closing_stops": true, "silent_streams": "query"});
         desk.control("/settings", json!({ "futures": other })).await?;
 
         let result = drill(&desk).await?;
         let expected = ["early_stop", "hand_over", "second_stop", "stop_expiry", "unsettled"];
         ensure!(warnings(&result) == expected, "{result}");
-        for answer in ["listenKey=KEY is silent", "differs from the account's number"] {
-            ensure!(result.to_string().contains(answer), "no {answer} in {result}");
-        }
+        ensure!(result.to_string().contains("listenKey=KEY is silent"), "{result}");
         ensure!(open_orders(desk.exchange.control()).await?.is_empty(), "an order is open after {result}");
         Ok(())
     });

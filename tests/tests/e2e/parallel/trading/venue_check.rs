@@ -95,12 +95,8 @@ fn check_names_credits_trading_mode() {
         .await?;
         let cli = desk.cli();
         let check = async || cli.run_json(&["venue", "check"]).await;
-        let refused = "way ok, clock ok, key ok, events ok, settings critical, alias ok";
-        ensure_findings(
-            &check().await?,
-            &refused.replace("critical", "ok"),
-            "aliases of the account are equal",
-        )?;
+        let refused = "way ok, clock ok, key ok, events ok, settings critical";
+        ensure_findings(&check().await?, &refused.replace("critical", "ok"), "may trade")?;
 
         // Without credits the mode looks like any other with multi-asset margin.
         desk.control("/futures/account", json!({"account": "hedge", "credits_mode": true})).await?;

@@ -119,12 +119,3 @@ async fn each_element_is_moved_once() {
     ask(&mut host.connect(), "LLEN q\r\nLLEN taken\r\n", ":0\r\n:3\r\n").await;
     assert_eq!(blocked(), 0);
 }
-
-#[tokio::test]
-async fn move_before_upgrade_fails_alone() {
-    let host = Host::new(Options::default());
-    host.model.fail(Some(Failure::LevelTooLow));
-
-    let replies = format!(":1\r\n-{}\r\n:2\r\n", Error::LevelTooLow);
-    ask(&mut host.connect(), "RPUSH q x\r\nRPOPLPUSH q taken\r\nRPUSH q y\r\n", &replies).await;
-}

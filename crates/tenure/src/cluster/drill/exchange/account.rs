@@ -1,6 +1,4 @@
-//! The checks of a futures account as a whole: its two aliases, and the forms of its event stream.
-//!
-//! No message may name an alias, because the messages go into the report.
+//! The check of the forms of a futures account's event stream.
 
 use cli_common::failure::Failure;
 use wire::v1::probe_request::Probe;
@@ -9,17 +7,6 @@ use wire::v1::{self, PlainProbe};
 use super::{Trial, Verdict, deviation};
 
 impl Trial {
-    /// Finds out whether the alias that version 0.4.0 reads identifies the account.
-    pub(super) fn check_alias(&self) -> Verdict {
-        match &self.alias {
-            None => Verdict::NotTried("no node has compared the aliases; upgrade the nodes".into()),
-            Some(finding) if finding.level() == v1::FindingLevel::Ok => {
-                Verdict::Holds(finding.message.clone())
-            }
-            Some(finding) => Verdict::Caution(finding.message.clone(), "tenure venue check"),
-        }
-    }
-
     /// Finds out which forms of the stream's URL have delivered the events of the drill's orders.
     pub(super) async fn check_stream(&mut self) -> Result<Verdict, Failure> {
         let streams = self.witness.ask(Probe::Events(PlainProbe {})).await?.streams;
@@ -32,19 +19,10 @@ impl Trial {
     }
 }
 
-/// Returns the finding about the aliases of an account, from the answers of the voters to `venue check`.
-pub(super) fn alias_finding<'a>(
-    answers: impl Iterator<Item = &'a v1::CheckVenueResponse>,
-    account: &str,
-) -> Option<v1::VenueFinding> {
-    let mut findings = answers.flat_map(|answer| &answer.findings);
-    findings.find(|finding| finding.check == "alias" && finding.subject == account).cloned()
-}
-
 /// Judges the forms of a stream. A new leader tries the first.
 fn judge_streams(streams: &[v1::ProbedStream]) -> Result<Verdict, Failure> {
     let Some(first) = streams.first() else {
-        return Ok(Verdict::NotTried("the node tries only one form; upgrade it".into()));
+        return Ok(Verdict::NotTried("the node has tried no form".into()));
     };
 
     let describe = |v1::ProbedStream { form, events, failure }: &v1::ProbedStream| match failure {

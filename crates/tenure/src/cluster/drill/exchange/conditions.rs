@@ -8,7 +8,6 @@
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use cli_common::failure::Failure;
-use domain::level::FUTURES_ORDERS;
 use rust_decimal::Decimal;
 use tokio::time::sleep;
 use wire::v1::probe_request::Probe;
@@ -36,7 +35,7 @@ const SECOND_STOP: &str = "-4130";
 impl Trial {
     /// A limit order and a stop keep their date, and the stop its price protection. The date is not awaited.
     pub(super) async fn check_dated(&mut self) -> Result<Verdict, Failure> {
-        if let Some(verdict) = self.lacks(OrderType::StopLossLimit).or_else(|| self.lacks_level()) {
+        if let Some(verdict) = self.lacks(OrderType::StopLossLimit) {
             return Ok(verdict);
         }
         let date = (SystemTime::now() + EXPIRY_AHEAD).duration_since(UNIX_EPOCH).unwrap_or_default();
@@ -66,7 +65,7 @@ impl Trial {
     /// A query shows the delta of a trailing stop. Nothing else shows that an external or restored one
     /// protects a position.
     pub(super) async fn check_trailing(&mut self) -> Result<Verdict, Failure> {
-        if let Some(verdict) = self.lacks(OrderType::StopLoss).or_else(|| self.lacks_level()) {
+        if let Some(verdict) = self.lacks(OrderType::StopLoss) {
             return Ok(verdict);
         }
         if self.position() <= Decimal::ZERO {
@@ -147,11 +146,10 @@ impl Trial {
         }
 
         let closing = self.closing_stop().await?;
-        let mut stops = vec![("close_position", self.place_open(closing).await?)];
-        if self.lacks_level().is_none() {
-            let stop = v1::NewOrder { expires_with_position: true, ..self.reducing_stop().await? };
-            stops.push(("expires_with_position", self.place_open(stop).await?));
-        }
+        let closing = self.place_open(closing).await?;
+        let expiring = v1::NewOrder { expires_with_position: true, ..self.reducing_stop().await? };
+        let stops =
+            [("close_position", closing), ("expires_with_position", self.place_open(expiring).await?)];
 
         self.close_position().await;
         if !self.position().is_zero() {
@@ -240,10 +238,5 @@ impl Trial {
     fn lacks(&self, order_type: OrderType) -> Option<Verdict> {
         let name = order_type.as_str_name().trim_start_matches("ORDER_TYPE_");
         (!self.offers(order_type)).then(|| Verdict::NotTried(format!("the symbol lacks {name}")))
-    }
-
-    fn lacks_level(&self) -> Option<Verdict> {
-        let level = FUTURES_ORDERS.0;
-        (self.plan.level < level).then(|| Verdict::NotTried(format!("it needs feature level {level}")))
     }
 }

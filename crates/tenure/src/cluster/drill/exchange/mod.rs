@@ -89,8 +89,6 @@ struct Trial {
     witness: Witness,
     hand_over: HandOver,
     books: trades::Books,
-    /// The finding of `venue check` about the aliases of a futures account.
-    alias: Option<v1::VenueFinding>,
 }
 
 /// The result of a check that has not failed.
@@ -126,7 +124,6 @@ enum Check {
     Countdown,
     Reducing,
     Position,
-    Alias,
     Dated,
     EarlyStop,
     Trailing,
@@ -155,7 +152,6 @@ const SPOT_CHECKS: &[(Check, &str)] = &[
 
 /// Those of a futures account.
 const FUTURES_CHECKS: &[(Check, &str)] = &[
-    (Check::Alias, "alias"),
     (Check::Place, "place"),
     (Check::Query, "query"),
     (Check::Cancel, "cancel"),
@@ -213,7 +209,6 @@ pub async fn run(client: &Client, exchange: Exchange, format: Format) -> Result<
         Ok(prepared) => prepared,
         Err(failure) => return drill.refuse(failure).await,
     };
-    let alias = account::alias_finding(answers.iter().flatten(), exchange.account.as_str());
     venues::judge(steps, cluster, &voters, answers);
 
     let mut trial = Trial {
@@ -224,7 +219,6 @@ pub async fn run(client: &Client, exchange: Exchange, format: Format) -> Result<
         witness,
         hand_over: HandOver::new(cluster),
         books: trades::Books::default(),
-        alias,
     };
     if steps.first_failed().is_none() {
         trial.check_all(lock, steps).await;
@@ -313,7 +307,6 @@ impl Trial {
             Check::Countdown => self.check_countdown().await,
             Check::Reducing => self.check_reducing().await,
             Check::Position => self.check_position().await,
-            Check::Alias => Ok(self.check_alias()),
             Check::Dated => self.check_dated().await,
             Check::EarlyStop => self.check_early_stop().await,
             Check::Trailing => self.check_trailing().await,

@@ -5,7 +5,6 @@
 //! cluster's log. `witness` sends *probes*: requests that a node passes to the exchange outside the log.
 
 use cli_common::failure::Failure;
-use domain::level::ORDER_LISTS;
 use wire::v1::probe_request::Probe;
 use wire::v1::{self, OrderStatus, OrderType, PlainProbe, ProbeResult, Side, TimeInForce};
 
@@ -137,9 +136,6 @@ impl Trial {
 
     /// Both legs of an OCO are placed together, and the cancel of one closes both.
     pub(super) async fn check_oco(&mut self) -> Result<Verdict, Failure> {
-        if self.plan.level < ORDER_LISTS.0 {
-            return Ok(Verdict::NotTried(format!("OCO needs feature level {}", ORDER_LISTS.0)));
-        }
         let prices = self.prices().await?;
         let types = [OrderType::StopLossLimit, OrderType::LimitMaker];
         if !prices.has_oco || !types.iter().all(|kind| self.plan.rules.order_types.contains(kind)) {

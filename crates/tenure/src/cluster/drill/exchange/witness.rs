@@ -14,7 +14,7 @@ use tenure_json::diagnosis::Node;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Code, Status, Streaming};
+use tonic::{Status, Streaming};
 use wire::reason::reason_of;
 use wire::v1::probe_request::Probe;
 use wire::v1::{self, OrderStatus, OrderType, PlainProbe, ProbeResponse};
@@ -322,11 +322,7 @@ pub fn shown_id(order: &v1::Order) -> Option<String> {
 
 /// Returns the refusal for a voter that has not shown that the venue is a test exchange.
 fn unproven(node: &Node, status: Status) -> Failure {
-    let cause = if status.code() == Code::Unimplemented {
-        "it runs a version before 0.4.0"
-    } else {
-        status.message()
-    };
+    let cause = status.message();
     let message =
         format!("{} cannot prove that the venue is not live: {cause}; nothing was changed", node.name);
     if reason_of(&status).is_some() {

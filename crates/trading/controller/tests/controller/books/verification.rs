@@ -287,25 +287,3 @@ async fn busy_symbol_is_verified_by_pages() {
     harness.run_verification().await;
     harness.judge_books("").await;
 }
-
-#[tokio::test(start_paused = true)]
-async fn upgrade_opens_journal_with_the_sums() {
-    let mut harness = Harness::open_at_level(7).await;
-    let order = harness.place_resting().await;
-    harness.fill(order).await;
-    within(5, "the fill", async || harness.fills(order).await == 1).await;
-    let before = harness.balances().await;
-
-    for node in 1..=3 {
-        harness.cluster.kill(node).await;
-        harness.cluster.levels.remove(&node);
-        harness.restart(node).await;
-        harness.until_reconciled().await;
-    }
-    harness.propose(Action::RaiseLevel { level: domain::level::JOURNAL, audit: Box::new(audit()) }).await;
-    harness.run_verification().await;
-
-    assert_eq!(harness.journaled_trades().await, [], "the trade is in the opening rows");
-    assert_eq!(harness.quantities_by_holder().await, [(Holder::Strategy(parse("maker")), parse("0.00999"))]);
-    assert_eq!(harness.balances().await.of(&parse("BTC")).expected(), before.of(&parse("BTC")).expected());
-}

@@ -8,9 +8,8 @@ use domain::trading::LedgerEntry;
 use domain::trading::account::Account;
 use domain::trading::command::TradingAction;
 use domain::trading::futures::settings::PositionMode::OneWay;
-use domain::{AccountId, Action, FeatureLevel};
+use domain::{AccountId, Action};
 use serde_json::{Value, json};
-use testing::cluster::Cluster;
 use tokio::time::sleep;
 use venue::ApiKey;
 use venue_sim::identity::ACCOUNTS;
@@ -28,7 +27,7 @@ async fn number(harness: &Harness, account: &str) -> Option<String> {
     harness.leading().await.local().trading().ledgers.number(&parse(account)).map(ToString::to_string)
 }
 
-/// Gives the account its former number, as a cluster has it just after an upgrade to level 7.
+/// Gives the account its former number, as an old log has it.
 async fn log_former_number(harness: &Harness) {
     let logged = number(harness, "main").await.expect("the account is open");
     assert_ne!(logged, SHARED);
@@ -70,14 +69,12 @@ async fn wrong_key_replaces_no_former_number() {
     assert_eq!(number(&harness, "main").await.as_deref(), Some(SHARED));
 }
 
-/// At level 6 the first account keeps the number that a node of 0.4.0 expects. An independent account must
-/// still open, and a second name for the first one must not.
+/// The log has the former number of the first account. An independent account must still open, and a second
+/// name for the first one must not.
 #[tokio::test(start_paused = true)]
 async fn shared_alias_admits_only_independent_account() {
-    let mut cluster = Cluster::new();
-    cluster.levels = (1..=3).map(|node| (node, FeatureLevel(6))).collect();
-    cluster.found(3).await;
-    let harness = Harness::futures_in(cluster, OneWay, shared_alias(), 5).await;
+    let harness = Harness::futures(OneWay, shared_alias(), 5).await;
+    log_former_number(&harness).await;
 
     let added = [("independent", ACCOUNTS[1]), ("twin", ACCOUNTS[0])];
     for gateway in harness.gateways.values() {
@@ -103,6 +100,5 @@ async fn shared_alias_admits_only_independent_account() {
     })
     .await;
     within(5, "the other has a number", async || number(&harness, "independent").await.is_some()).await;
-    assert_eq!(number(&harness, "main").await.as_deref(), Some(SHARED));
     assert_eq!(number(&harness, "twin").await, None);
 }
