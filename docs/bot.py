@@ -1,4 +1,4 @@
-"""A bot that trades under a lease at the simulated exchange of `tenure dev`. docs/direct-bot.md explains it.
+"""A bot that trades under a lease at the simulated exchange of `tenure dev`. docs/ccxt.md explains it.
 
     python docs/bot.py 7000        # 7000 is the base port of `tenure dev`
 """
