@@ -60,32 +60,38 @@ struct Retry {
     first_result: Attempts,
 }
 
-impl Controller {
+/// The loop that repeats the cancels of one account.
+pub(crate) struct CancelRepeater<'a> {
+    pub(crate) controller: &'a Controller,
+    pub(crate) handle: &'a AccountHandle,
+}
+
+impl CancelRepeater<'_> {
     /// Repeats the cancels of an account's open orders, each with its own backoff. Never returns.
-    pub(crate) async fn repeat_cancels(&self, handle: &AccountHandle) {
-        let mut rounds = handle.rounds();
+    pub(crate) async fn run(self) {
+        let mut rounds = self.handle.rounds();
         let mut retries: BTreeMap<OrderId, Retry> = BTreeMap::new();
         let mut queue = CancelQueue::default();
         let mut was_breaker_open = false;
         loop {
-            let orders = self.uncanceled_orders(handle);
+            let orders = self.uncanceled_orders();
 
             // A cancel waits until its order has left `placing`. The exchange has the resting orders,
             // whatever happened to the answers, so their cancels need not wait.
             let resting = orders.iter().filter(|(_, order)| order.attempts != Attempts::Premature);
-            self.0.placing.release(&resting.map(|(id, _)| *id).collect());
+            self.controller.0.placing.release(&resting.map(|(id, _)| *id).collect());
 
             // The pauses start anew when the exchange is back, and when it shows an order that it did not
             // know.
-            let is_breaker_open = handle.exchange().breaker.is_open();
+            let is_breaker_open = self.handle.exchange().breaker.is_open();
             let is_back = was_breaker_open && !is_breaker_open;
             was_breaker_open = is_breaker_open;
             retries.retain(|id, retry| {
                 !is_back && orders.get(id).is_some_and(|order| !retry.is_outdated(order.attempts))
             });
 
-            for id in self.due_cancels(handle, &orders, &mut retries, &mut queue) {
-                if handle.exchange().admit(Purpose::Cancel).is_ok() {
+            for id in self.due_cancels(&orders, &mut retries, &mut queue) {
+                if self.handle.exchange().admit(Purpose::Cancel).is_ok() {
                     retries.entry(id).and_modify(Retry::back_off);
                     self.cancel_again(id).await;
                 }
@@ -95,7 +101,7 @@ impl Controller {
             tokio::select! {
                 biased;
                 () = rounds.next() => {}
-                () = self.0.canceling.changed(), if !queue.is_empty() => {}
+                () = self.controller.0.canceling.changed(), if !queue.is_empty() => {}
             }
         }
     }
@@ -105,12 +111,11 @@ impl Controller {
     /// room from the others.
     fn due_cancels(
         &self,
-        handle: &AccountHandle,
         orders: &BTreeMap<OrderId, Uncanceled>,
         retries: &mut BTreeMap<OrderId, Retry>,
         queue: &mut CancelQueue,
     ) -> Vec<OrderId> {
-        let in_flight = self.0.canceling.orders();
+        let in_flight = self.controller.0.canceling.orders();
         let mut due = Vec::new();
         let mut due_in_mass = BTreeMap::new();
         let mut unconfirmed = Unconfirmed::new();
@@ -131,7 +136,7 @@ impl Controller {
 
             // A halt may have begun or ended, so the rules of the symbols are read again sooner.
             if matches!(order.attempts, Attempts::Refused | Attempts::RefusedInHalt) {
-                handle.exchange().are_rules_doubted.store(true, Ordering::Relaxed);
+                self.handle.exchange().are_rules_doubted.store(true, Ordering::Relaxed);
             }
 
             let retry = retries.entry(*id).or_insert_with(|| Retry::new(order.attempts));
@@ -151,7 +156,7 @@ impl Controller {
         }
 
         // A mass cancel tries every order once before it repeats any.
-        if handle.has_untried_cancels.load(Ordering::Relaxed) {
+        if self.handle.has_untried_cancels.load(Ordering::Relaxed) {
             due_in_mass.clear();
         }
         queue.refill(due_in_mass);
@@ -161,15 +166,15 @@ impl Controller {
     }
 
     /// Returns the open orders of an account whose cancel must be repeated until they are closed.
-    fn uncanceled_orders(&self, handle: &AccountHandle) -> BTreeMap<OrderId, Uncanceled> {
-        let Some(present) = self.present().filter(|_| self.cancels_for(handle)) else {
+    fn uncanceled_orders(&self) -> BTreeMap<OrderId, Uncanceled> {
+        let Some(present) = self.present().filter(|_| self.controller.cancels_for(self.handle)) else {
             return BTreeMap::new();
         };
 
-        let state = self.0.replica.local();
-        let blocks = state.trading().reconciled.blocks.get(&handle.account);
+        let state = self.controller.0.replica.local();
+        let blocks = state.trading().reconciled.blocks.get(&self.handle.account);
         let mut uncanceled = BTreeMap::new();
-        for order in state.orders().pending(&handle.account) {
+        for order in state.orders().pending(&self.handle.account) {
             // A firm cancel must be repeated until its order is closed. A forgotten order needs an operator.
             if !state.desk().has_firm_cancel(order) || order.flags().forgotten {
                 continue;
@@ -201,7 +206,7 @@ impl Controller {
     async fn cancel_again(&self, order: OrderId) {
         let Some(present) = self.present() else { return };
         let (repetition, is_in_mass_cancel) = {
-            let state = self.0.replica.local();
+            let state = self.controller.0.replica.local();
             let desk = state.desk();
 
             // A release can have taken the cancel back since the order was chosen.
@@ -215,7 +220,8 @@ impl Controller {
             CancelRepetition::Unconditional if is_in_mass_cancel => Authority::Cluster,
             // Any other cancel is repeated with an operator's authority, which needs an audit record.
             CancelRepetition::Unconditional => {
-                let audit = self.audit("cancel again", order.to_string(), "the order is still open");
+                let audit =
+                    self.controller.audit("cancel again", order.to_string(), "the order is still open");
                 Authority::Operator(Box::new(audit))
             }
             CancelRepetition::ForBot(lease) => lease,
@@ -224,12 +230,16 @@ impl Controller {
 
         let cancel = Cancel { order, sender: Sender::Cluster, by, wall_ms: None };
         // If this fails, a later round tries again.
-        self.0.replica.propose(vec![Action::Order(Box::new(OrderAction::Cancel(cancel)))]).await;
+        self.controller.0.replica.propose(vec![Action::Order(Box::new(OrderAction::Cancel(cancel)))]).await;
     }
 
     /// Returns the term and the log time; `None` unless this node leads.
     fn present(&self) -> Option<TermAndTime> {
-        self.0.replica.stamp().map(|timestamp| TermAndTime { term: timestamp.term, now: timestamp.time })
+        self.controller
+            .0
+            .replica
+            .stamp()
+            .map(|timestamp| TermAndTime { term: timestamp.term, now: timestamp.time })
     }
 }
 

@@ -30,11 +30,14 @@ use tokio::time::{sleep, timeout};
 use venue::Exchange;
 
 use crate::account::{AccountHandle, missing_key};
+use crate::cancels::CancelRepeater;
+use crate::countdown::CountdownKeeper;
 use crate::duplicates::Proposals;
 use crate::event_watch::EventWatch;
-use crate::giving_way;
+use crate::giving_way::{self, GivingWay};
 use crate::in_flight::InFlight;
 use crate::limits::{ANSWER_TIMEOUT, ROUND_PAUSE};
+use crate::mass_cancel::{MassCanceler, StageRecorder};
 use crate::rules::Rules;
 use crate::shared_exchange::SharedExchange;
 
@@ -133,7 +136,8 @@ impl Controller {
         spawn.task("orders", Box::pin(controller.clone().send_all(authorized)));
         controller.add_accounts(accounts);
         controller.0.replica.check_trading_with(Box::new(giving_way::Check(Arc::downgrade(&controller.0))));
-        spawn.task("giving way", Box::pin(controller.clone().give_way_when_unable()));
+        let own = controller.clone();
+        spawn.task("giving way", Box::pin(async move { GivingWay { controller: &own }.run().await }));
         background.task("reconciliation", Box::pin(controller.clone().run()));
         controller
     }
@@ -250,10 +254,11 @@ impl Controller {
             let term = self.wait_for_leadership().await;
             tracing::info!(term, accounts = self.accounts().len(), "taking over the accounts");
 
+            let stages = StageRecorder { controller: &self };
             tokio::select! {
                 biased;
                 () = self.wait_until_deposed(term) => tracing::info!(term, "another node takes over the accounts"),
-                _ = join3(self.lead_accounts(term), self.block_unserved_accounts(term), self.log_stages()) => {}
+                _ = join3(self.lead_accounts(term), self.block_unserved_accounts(term), stages.run()) => {}
                 _ = join(self.log_gaps(term), self.log_restored_losses(term)) => {}
             }
 
@@ -299,13 +304,15 @@ impl Controller {
     }
 
     async fn lead_account(&self, handle: Arc<AccountHandle>, term: u64) {
+        let (controller, handle) = (self, &*handle);
+
         // The mass cancel is polled before the repeats, so that a new leader repeats no cancel while orders
         // are untried.
         join4(
-            self.reconcile(&handle, term),
-            self.cancel_in_mass(&handle),
-            self.repeat_cancels(&handle),
-            self.keep_countdown(&handle, term),
+            self.reconcile(handle, term),
+            MassCanceler { controller, handle }.run(),
+            CancelRepeater { controller, handle }.run(),
+            CountdownKeeper { controller, handle, term }.run(),
         )
         .await;
     }

@@ -29,6 +29,93 @@ struct Countdowns {
     symbols: BTreeSet<Symbol>,
 }
 
+/// The loop that renews the countdowns of one account in one term.
+pub(crate) struct CountdownKeeper<'a> {
+    pub(crate) controller: &'a Controller,
+    pub(crate) handle: &'a AccountHandle,
+    pub(crate) term: u64,
+}
+
+impl CountdownKeeper<'_> {
+    /// Keeps the countdowns at the exchange as the desk wants them. Never returns.
+    pub(crate) async fn run(self) {
+        // `running` is the state that the exchange should have, and `due` has the symbols that still need a
+        // request for it.
+        let mut running = Countdowns::default();
+        let mut due = inherited_countdowns(self.handle);
+        let mut renewed_at = Instant::now();
+        let mut retry_at = Instant::now();
+        loop {
+            sleep(ROUND_PAUSE).await;
+
+            // Until the take-over has confirmed the key, a countdown could cancel the orders of another
+            // account. The end of one needs only the exchange's clock.
+            let wanted = self.controller.wanted_countdowns(self.handle);
+            let may_end = wanted.symbols.is_empty() && self.handle.exchange().is_clock_measured(self.term);
+            if !may_end && !self.handle.is_taken_over(self.term) {
+                continue;
+            }
+
+            // The symbols of the old state become due too: a countdown that is no longer wanted must be
+            // ended, or it would run out and cancel their orders.
+            if wanted != running || renewed_at.elapsed() >= wanted.span / COUNTDOWN_RENEWALS as u32 {
+                due.extend(running.symbols.union(&wanted.symbols).cloned());
+                running = wanted;
+                renewed_at = Instant::now();
+            }
+
+            if !due.is_empty() && Instant::now() >= retry_at {
+                let failure = self.renew_countdowns(&running, &mut due).await.err();
+                if let Some(error) = &failure {
+                    tracing::warn!(account = %self.handle.account, error, "cannot renew the countdown");
+                    retry_at = Instant::now() + RETRY_PAUSE_MAX;
+                }
+                self.handle.faults.lock().countdown = failure;
+            }
+        }
+    }
+
+    /// Renews the countdowns of the `due` symbols, or ends those that are not `wanted`. A symbol stays due if
+    /// its request fails.
+    async fn renew_countdowns(&self, wanted: &Countdowns, due: &mut BTreeSet<Symbol>) -> Result<(), String> {
+        // The linearizable read is the quorum round: it fails at a leader that is cut off.
+        self.controller.0.replica.read().await.map_err(|error| error.to_string())?;
+
+        let mut requests = Vec::new();
+        for symbol in due.clone() {
+            let span = if wanted.symbols.contains(&symbol) { wanted.span } else { Duration::ZERO };
+            requests.push(async move { (self.set_countdown(&symbol, span).await, symbol) });
+        }
+
+        let mut result = Ok(());
+        let mut answers = stream::iter(requests).buffered(COUNTDOWN_REQUESTS_MAX);
+        while let Some((answer, symbol)) = answers.next().await {
+            match answer {
+                Ok(()) => _ = due.remove(&symbol),
+                Err(error) => result = Err(format!("{symbol}: {error}")),
+            }
+        }
+        result
+    }
+
+    /// Sends the request that sets the countdown of one symbol. A `span` of zero ends it.
+    async fn set_countdown(&self, symbol: &Symbol, span: Duration) -> Result<(), String> {
+        // It gets the greatest share of the rate limit: every order of the symbol depends on it.
+        let Some(_reservation) = self.handle.exchange().reserve(&[ReadKind::Countdown], Priority::TakeOver)
+        else {
+            return Err("the exchange's rate limit has no room".into());
+        };
+
+        let gate = || self.controller.check_leadership(self.term);
+        match self.handle.adapter.set_countdown(symbol, span, &gate).await.outcome {
+            Outcome::Accepted(_) => Ok(()),
+            Outcome::NotSent(reason) => Err(reason.0),
+            Outcome::Refused(rejection) => Err(format!("{}: {}", rejection.code, rejection.message)),
+            Outcome::Unknown(cause) => Err(format!("no answer ({cause})")),
+        }
+    }
+}
+
 impl Controller {
     /// Notes until when the countdown of each symbol can run at the exchange, whichever node leads. Never
     /// returns.
@@ -46,44 +133,6 @@ impl Controller {
         }
     }
 
-    /// Keeps the countdowns at the exchange as the desk wants them. Never returns.
-    pub(crate) async fn keep_countdown(&self, handle: &AccountHandle, term: u64) {
-        // `running` is the state that the exchange should have, and `due` has the symbols that still need a
-        // request for it.
-        let mut running = Countdowns::default();
-        let mut due = inherited_countdowns(handle);
-        let mut renewed_at = Instant::now();
-        let mut retry_at = Instant::now();
-        loop {
-            sleep(ROUND_PAUSE).await;
-
-            // Until the take-over has confirmed the key, a countdown could cancel the orders of another
-            // account. The end of one needs only the exchange's clock.
-            let wanted = self.wanted_countdowns(handle);
-            let may_end = wanted.symbols.is_empty() && handle.exchange().is_clock_measured(term);
-            if !may_end && !handle.is_taken_over(term) {
-                continue;
-            }
-
-            // The symbols of the old state become due too: a countdown that is no longer wanted must be
-            // ended, or it would run out and cancel their orders.
-            if wanted != running || renewed_at.elapsed() >= wanted.span / COUNTDOWN_RENEWALS as u32 {
-                due.extend(running.symbols.union(&wanted.symbols).cloned());
-                running = wanted;
-                renewed_at = Instant::now();
-            }
-
-            if !due.is_empty() && Instant::now() >= retry_at {
-                let failure = self.renew_countdowns(handle, term, &running, &mut due).await.err();
-                if let Some(error) = &failure {
-                    tracing::warn!(account = %handle.account, error, "cannot renew the countdown");
-                    retry_at = Instant::now() + RETRY_PAUSE_MAX;
-                }
-                handle.faults.lock().countdown = failure;
-            }
-        }
-    }
-
     /// Returns the countdowns that the desk wants for an account; none unless it is a gateway account with
     /// `countdown_ms`.
     fn wanted_countdowns(&self, handle: &AccountHandle) -> Countdowns {
@@ -96,57 +145,6 @@ impl Controller {
                 symbols: configuration.owned_symbols(&handle.account).cloned().collect(),
             },
             _ => Countdowns::default(),
-        }
-    }
-
-    /// Renews the countdowns of the `due` symbols, or ends those that are not `wanted`. A symbol stays due if
-    /// its request fails.
-    async fn renew_countdowns(
-        &self,
-        handle: &AccountHandle,
-        term: u64,
-        wanted: &Countdowns,
-        due: &mut BTreeSet<Symbol>,
-    ) -> Result<(), String> {
-        // The linearizable read is the quorum round: it fails at a leader that is cut off.
-        self.0.replica.read().await.map_err(|error| error.to_string())?;
-
-        let mut requests = Vec::new();
-        for symbol in due.clone() {
-            let span = if wanted.symbols.contains(&symbol) { wanted.span } else { Duration::ZERO };
-            requests.push(async move { (self.set_countdown(handle, term, &symbol, span).await, symbol) });
-        }
-
-        let mut result = Ok(());
-        let mut answers = stream::iter(requests).buffered(COUNTDOWN_REQUESTS_MAX);
-        while let Some((answer, symbol)) = answers.next().await {
-            match answer {
-                Ok(()) => _ = due.remove(&symbol),
-                Err(error) => result = Err(format!("{symbol}: {error}")),
-            }
-        }
-        result
-    }
-
-    /// Sends the request that sets the countdown of one symbol. A `span` of zero ends it.
-    async fn set_countdown(
-        &self,
-        handle: &AccountHandle,
-        term: u64,
-        symbol: &Symbol,
-        span: Duration,
-    ) -> Result<(), String> {
-        // It gets the greatest share of the rate limit: every order of the symbol depends on it.
-        let Some(_reservation) = handle.exchange().reserve(&[ReadKind::Countdown], Priority::TakeOver) else {
-            return Err("the exchange's rate limit has no room".into());
-        };
-
-        let gate = || self.check_leadership(term);
-        match handle.adapter.set_countdown(symbol, span, &gate).await.outcome {
-            Outcome::Accepted(_) => Ok(()),
-            Outcome::NotSent(reason) => Err(reason.0),
-            Outcome::Refused(rejection) => Err(format!("{}: {}", rejection.code, rejection.message)),
-            Outcome::Unknown(cause) => Err(format!("no answer ({cause})")),
         }
     }
 }

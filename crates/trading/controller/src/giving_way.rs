@@ -53,21 +53,26 @@ impl TradingCheck for Check {
     }
 }
 
-impl Controller {
+/// The loop that hands leadership over while this node cannot trade.
+pub(crate) struct GivingWay<'a> {
+    pub(crate) controller: &'a Controller,
+}
+
+impl GivingWay<'_> {
     /// Hands leadership over whenever another node can trade more accounts than this one. Never returns.
-    pub(crate) async fn give_way_when_unable(self) {
-        let mut role = self.0.replica.watch_role();
+    pub(crate) async fn run(self) {
+        let mut role = self.controller.0.replica.watch_role();
         loop {
-            while !self.leads() {
+            while !self.controller.leads() {
                 role.changed().await;
             }
 
             if let Some((successor, reason)) = self.await_successor().await {
-                self.0.replica.resign(successor, &reason).await;
+                self.controller.0.replica.resign(successor, &reason).await;
 
                 // This node still leads, so the hand-over has failed. Each attempt costs an election, so the
                 // next one waits.
-                if self.leads() {
+                if self.controller.leads() {
                     sleep(HAND_OVER_DELAY).await;
                 }
             }
@@ -80,17 +85,17 @@ impl Controller {
         let mut unable_since = BTreeMap::new();
         loop {
             sleep(ROUND_PAUSE).await;
-            if !self.leads() {
+            if !self.controller.leads() {
                 return None;
             }
 
             // While this node leads, the reconciliation of an account shows whether its key works.
-            for handle in self.accounts() {
+            for handle in self.controller.accounts() {
                 let faults = handle.faults.lock();
                 handle.is_key_refused.store(faults.key.is_some() || faults.has_foreign_key, Relaxed);
             }
 
-            let untradable = self.0.replica.untradable_accounts();
+            let untradable = self.controller.0.replica.untradable_accounts();
             unable_since.retain(|account, _| untradable.contains(account));
             for account in untradable {
                 unable_since.entry(account).or_insert_with(Instant::now);
@@ -113,40 +118,44 @@ impl Controller {
     /// Returns a voter that can trade more accounts than this leader, whose newest fault began at `since`.
     /// Returns `None` if there is none, or if a last check shows that this node's faults have changed.
     async fn confirmed_successor(&self, since: Instant) -> Option<NodeId> {
-        let untradable = self.0.replica.untradable_accounts();
-        let successor = self.0.replica.voter_trading_more(since).await?;
+        let untradable = self.controller.0.replica.untradable_accounts();
+        let successor = self.controller.0.replica.voter_trading_more(since).await?;
 
         // The exchange may be back for all nodes, and the other one only saw it first.
-        let mut exchanges = self.exchanges();
+        let mut exchanges = self.controller.exchanges();
         exchanges.retain(|exchange| {
-            self.accounts_at(exchange).iter().any(|handle| untradable.contains(&handle.account))
+            self.controller.accounts_at(exchange).iter().any(|handle| untradable.contains(&handle.account))
         });
-        join_all(exchanges.iter().map(|exchange| self.probe_unless_paused(exchange))).await;
+        join_all(exchanges.iter().map(|exchange| self.controller.probe_unless_paused(exchange))).await;
 
         // A refused key may work again too, which the reconciler would find only at its next check.
-        let mut refused = self.accounts();
+        let mut refused = self.controller.accounts();
         refused.retain(|handle| untradable.contains(&handle.account) && handle.is_key_refused.load(Relaxed));
-        let works_again = async |handle| self.try_key(handle).await && self.is_key_of_account(handle).await;
+        let works_again = async |handle| {
+            self.controller.try_key(handle).await && self.controller.is_key_of_account(handle).await
+        };
         if join_all(refused.iter().map(|handle| works_again(handle))).await.contains(&true) {
             return None;
         }
 
-        (self.0.replica.untradable_accounts() == untradable).then_some(successor)
+        (self.controller.0.replica.untradable_accounts() == untradable).then_some(successor)
     }
 
     /// Describes why this leader cannot trade an account, for the audit history.
     fn obstacle_to(&self, account: &AccountId) -> String {
-        match self.account(account) {
-            Some(handle) if self.has_market_conflict(&handle) => {
+        match self.controller.account(account) {
+            Some(handle) if self.controller.has_market_conflict(&handle) => {
                 format!("the leader's config file has the wrong kind for {}", handle.venue())
             }
-            Some(handle) if self.usable_account(account).is_some() => {
+            Some(handle) if self.controller.usable_account(account).is_some() => {
                 format!("the leader has no way to {}", handle.venue())
             }
             _ => format!("the leader has no working API key for {account}"),
         }
     }
+}
 
+impl Controller {
     /// Returns an account, unless its key or its kind of venue keeps this node from trading it.
     fn usable_account(&self, account: &AccountId) -> Option<Arc<AccountHandle>> {
         let handle = self.account(account)?;

@@ -16,7 +16,8 @@
 //! | [`cancels`], [`cancel_probe`] | cancels that are repeated, and those in a pause |
 //! | [`mass_cancel`], [`lost_leases`], [`cancel_queue`] | cancels for a kill switch, and after the loss of a lease; their order |
 //! | [`countdown`] | the exchange's own cancel of all orders, for a cluster that has failed |
-//! | [`reconciler`], [`recorder`], [`budget`] | one account in one term, with its flatten; reports to the log; the rate limit of queries |
+//! | [`reconciler`], [`recorder`], [`budget`] | one account in one term; reports to the log; the rate limit of queries |
+//! | [`flatten`], [`lifted_stops`], [`stand_ins`] | the cluster's own orders: sales for a kill switch, and stops |
 //! | [`duplicates`] | reports that the answer to an order and its events have in common |
 //! | [`event_watch`], [`identity`] | whether the event stream delivers; whether a key belongs to its account |
 //! | [`breaker`], [`reachability`], [`keys`], [`giving_way`] | the circuit breaker; whether this node can trade, and the hand-over if it cannot |
@@ -36,6 +37,7 @@ pub mod controller;
 mod countdown;
 mod duplicates;
 mod event_watch;
+mod flatten;
 mod gaps;
 mod gate;
 mod giving_way;

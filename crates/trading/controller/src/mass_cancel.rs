@@ -31,29 +31,35 @@ use crate::controller::Controller;
 use crate::limits::{MASS_CANCELS_MAX, ROUND_PAUSE};
 use crate::lost_leases::{LostLeases, count_kept_stops, count_stops};
 
-impl Controller {
+/// The loop that cancels the orders of one account.
+pub(crate) struct MassCanceler<'a> {
+    pub(crate) controller: &'a Controller,
+    pub(crate) handle: &'a AccountHandle,
+}
+
+impl MassCanceler<'_> {
     /// Proposes the first cancel of each order that a kill switch, a lost lease or a suspension covers. Never
     /// returns.
-    pub(crate) async fn cancel_in_mass(&self, handle: &AccountHandle) {
+    pub(crate) async fn run(self) {
         let mut lost = LostLeases::default();
         let mut queue = CancelQueue::default();
         loop {
             // The search visits every order of the scope, so it runs once a round and not after each answer.
             let round_ends = Instant::now() + ROUND_PAUSE;
-            let mut actions = self.queue_first_cancels(handle, &mut lost, &mut queue);
+            let mut actions = self.queue_first_cancels(&mut lost, &mut queue);
             // While this is set, no cancel of the mass cancel is repeated.
-            handle.has_untried_cancels.store(queue.has_untried(), Ordering::Relaxed);
+            self.handle.has_untried_cancels.store(queue.has_untried(), Ordering::Relaxed);
 
             while !queue.is_empty() {
-                actions.extend(self.next_cancels(handle, &mut queue));
+                actions.extend(self.next_cancels(&mut queue));
                 // The audit records go with the first cancels. A cancel that the log refuses is queued again
                 // in the next round.
                 if !actions.is_empty() {
-                    self.0.replica.propose(take(&mut actions)).await;
+                    self.controller.0.replica.propose(take(&mut actions)).await;
                 }
 
                 // The answer to a cancel makes room for the next one.
-                let _ = timeout_at(round_ends, self.0.canceling.changed()).await;
+                let _ = timeout_at(round_ends, self.controller.0.canceling.changed()).await;
                 if Instant::now() >= round_ends {
                     break;
                 }
@@ -64,16 +70,11 @@ impl Controller {
 
     /// Fills the queue with the orders that need their first cancel. Returns an audit record for each lost
     /// lease whose cancels begin with that.
-    fn queue_first_cancels(
-        &self,
-        handle: &AccountHandle,
-        lost: &mut LostLeases,
-        queue: &mut CancelQueue,
-    ) -> Vec<Action> {
-        let account = &handle.account;
-        let may_cancel = self.may_cancel(handle);
-        let timestamp = self.0.replica.stamp();
-        let state = self.0.replica.local();
+    fn queue_first_cancels(&self, lost: &mut LostLeases, queue: &mut CancelQueue) -> Vec<Action> {
+        let account = &self.handle.account;
+        let may_cancel = self.may_cancel();
+        let timestamp = self.controller.0.replica.stamp();
+        let state = self.controller.0.replica.local();
 
         // Lost leases are timed even while no cancel may be sent.
         let abandoned = timestamp.map(|timestamp| lost.abandoned_orders(&state, account, timestamp.time));
@@ -123,21 +124,23 @@ impl Controller {
         if kept > 0 {
             reason += &format!("; {kept} reducing stops stay");
         }
-        Action::Audit(Box::new(self.audit("lease loss cancel", subject, &reason)))
+        Action::Audit(Box::new(self.controller.audit("lease loss cancel", subject, &reason)))
     }
 
     /// Takes as many cancels from the queue as there is room for.
-    fn next_cancels(&self, handle: &AccountHandle, queue: &mut CancelQueue) -> Vec<Action> {
-        if !self.may_cancel(handle) {
+    fn next_cancels(&self, queue: &mut CancelQueue) -> Vec<Action> {
+        if !self.may_cancel() {
             return Vec::new();
         }
-        let in_flight = self.0.canceling.orders();
-        let state = self.0.replica.local();
+        let in_flight = self.controller.0.canceling.orders();
+        let state = self.controller.0.replica.local();
 
         // Only a cancel in flight takes room. One that has failed puts its symbol behind the others.
         let mut room = MASS_CANCELS_MAX;
         let mut unconfirmed = Unconfirmed::new();
-        for order in state.orders().pending(&handle.account).filter(|order| is_unconfirmed(&state, order)) {
+        for order in
+            state.orders().pending(&self.handle.account).filter(|order| is_unconfirmed(&state, order))
+        {
             if in_flight.contains(&order.id) {
                 room = room.saturating_sub(1);
             }
@@ -147,33 +150,32 @@ impl Controller {
         queue.take(room, unconfirmed).into_iter().map(cancel_action).collect()
     }
 
-    fn may_cancel(&self, handle: &AccountHandle) -> bool {
-        self.cancels_for(handle) && handle.exchange().admit(Purpose::Cancel).is_ok()
+    fn may_cancel(&self) -> bool {
+        self.controller.cancels_for(self.handle) && self.handle.exchange().admit(Purpose::Cancel).is_ok()
     }
+}
 
-    /// Returns each kill switch with `--flatten`, once for every account on which it has not ended.
-    pub(crate) fn pending_flattens(&self) -> Vec<(Subject, AccountId)> {
-        let state = self.0.replica.local();
-        let mut pending = Vec::new();
-        for (subject, mass_cancel) in &state.trading().switches.mass_cancels {
-            let Some(flatten) = &mass_cancel.flatten else { continue };
-            pending.extend(flatten.pending.iter().map(|account| (subject.clone(), account.clone())));
-        }
-        pending
-    }
+/// The loop that follows the kill switches of all accounts.
+pub(crate) struct StageRecorder<'a> {
+    pub(crate) controller: &'a Controller,
+}
 
+impl StageRecorder<'_> {
     /// Logs each stage that a kill switch reaches. Never returns.
-    pub(crate) async fn log_stages(&self) {
+    pub(crate) async fn run(self) {
         loop {
             let mut actions = Vec::new();
             for (subject, stage, reason) in self.reached_stages() {
-                let audit =
-                    Box::new(self.audit(&format!("kill-switch {stage}"), subject.to_string(), &reason));
+                let audit = Box::new(self.controller.audit(
+                    &format!("kill-switch {stage}"),
+                    subject.to_string(),
+                    &reason,
+                ));
                 actions.push(TradingAction::AdvanceMassCancel { subject, stage, audit });
             }
 
             // After a logged stage there is no pause, because the next one may be reached already.
-            if actions.is_empty() || !self.propose_trading(actions).await {
+            if actions.is_empty() || !self.controller.propose_trading(actions).await {
                 sleep(ROUND_PAUSE).await;
             }
         }
@@ -182,9 +184,9 @@ impl Controller {
     /// Returns each kill switch that has reached a new stage, with that stage and the text for the audit
     /// history.
     fn reached_stages(&self) -> Vec<(Subject, Stage, String)> {
-        let placing = self.0.placing.orders();
+        let placing = self.controller.0.placing.orders();
         let unreadable = self.accounts_with_unreadable_orders();
-        let state = self.0.replica.local();
+        let state = self.controller.0.replica.local();
 
         let mut reached = Vec::new();
         for (subject, mass_cancel) in &state.trading().switches.mass_cancels {
@@ -203,11 +205,24 @@ impl Controller {
     }
 
     fn accounts_with_unreadable_orders(&self) -> BTreeSet<AccountId> {
-        let mut accounts = self.accounts();
+        let mut accounts = self.controller.accounts();
         accounts.retain(|handle| {
             handle.faults.lock().unreadable_rows.iter().any(|row| matches!(row.subject, RowSubject::Order(_)))
         });
         accounts.iter().map(|handle| handle.account.clone()).collect()
+    }
+}
+
+impl Controller {
+    /// Returns each kill switch with `--flatten`, once for every account on which it has not ended.
+    pub(crate) fn pending_flattens(&self) -> Vec<(Subject, AccountId)> {
+        let state = self.0.replica.local();
+        let mut pending = Vec::new();
+        for (subject, mass_cancel) in &state.trading().switches.mass_cancels {
+            let Some(flatten) = &mass_cancel.flatten else { continue };
+            pending.extend(flatten.pending.iter().map(|account| (subject.clone(), account.clone())));
+        }
+        pending
     }
 }
 

@@ -18,16 +18,13 @@
 //! | [`verification`] | compares the journal with the exchange's lists, and corrects it |
 //! | [`inquiry`] | queries single orders that are still unresolved, or have [`vanished`] |
 //! | [`income`], [`settings`], [`margins`] | read these parts of a futures account, also when events give [`prompts`] |
-//! | [`flatten`] | closes positions for a kill switch, by the [`closing`] plan |
 //! | [`key`] | checks that the API key may trade |
 //! | [`order_limits`] | queries the account's limits of orders once it has reached one |
 //! | [`probing`] | tells the circuit breaker of a direct account whether the exchange answers |
 //! | [`opening`] | logs which symbols are blocked and why, and opens the account |
 
 mod balances;
-mod closing;
 mod comparison;
-mod flatten;
 mod income;
 mod inquiry;
 mod judgement;
@@ -40,7 +37,6 @@ mod polling;
 mod positions;
 mod probing;
 mod prompts;
-mod selling;
 mod settings;
 mod statement;
 mod stop_polling;
@@ -66,19 +62,25 @@ use domain::{Serial, State};
 use parking_lot::{Mutex, RwLockReadGuard};
 use tokio::time::{Instant, sleep, timeout};
 use venue::queries::Read;
-use venue::{Purpose, ReadError, ReadKind, Signal};
+use venue::{Holdings, Purpose, ReadError, ReadKind, Signal};
 
+pub(crate) use self::inquiry::needs_operator;
+use self::opening::Opener;
+use self::polling::FillPoller;
 use self::prompts::Prompts;
+use self::stop_polling::StopPoller;
 use self::symbols::Symbols;
 use self::vanished::MissingOrder;
-use self::verification::Schedule;
+use self::verification::{Schedule, Verifier};
 use self::wallet::BookedTransfers;
 use crate::account::AccountHandle;
 use crate::budget::{Priority, Reservation};
 use crate::controller::Controller;
+use crate::flatten::Flattener;
 use crate::limits::{RETRY_PAUSE, ROUND_PAUSE, TAKE_OVER_PAUSE};
+use crate::stand_ins::StandIns;
 
-struct Reconciler<'a> {
+pub(crate) struct Reconciler<'a> {
     controller: &'a Controller,
     handle: &'a AccountHandle,
     /// False for a watched direct account, whose bots send their own orders. Nothing is blocked there, and
@@ -155,7 +157,7 @@ impl Controller {
                 .balances
                 .get(&handle.account)
                 .map(BookedTransfers::taken_over);
-            let reconciler = Reconciler {
+            let reconciler = &Reconciler {
                 controller: self,
                 handle,
                 is_gateway,
@@ -175,18 +177,18 @@ impl Controller {
                 () = reconciler.follow_order_limits(), if is_gateway => {}
                 () = reconciler.listen(), if !handle.is_bridged() => {}
                 () = reconciler.keep_comparing() => {}
-                () = reconciler.poll_fills() => {}
-                () = reconciler.poll_stops(), if is_gateway => {}
+                () = FillPoller { reconciler, handle }.run() => {}
+                () = StopPoller { reconciler, handle }.run(), if is_gateway => {}
                 () = reconciler.read_symbols() => {}
                 () = reconciler.inquire() => {}
                 () = reconciler.follow_settings(), if is_futures => {}
                 () = reconciler.follow_income(), if is_futures => {}
                 () = reconciler.follow_margins(), if is_futures => {}
-                () = reconciler.keep_opening(), if is_gateway => {}
-                () = reconciler.keep_flattening(), if is_gateway => {}
+                () = Opener { reconciler, handle }.run(), if is_gateway => {}
+                () = Flattener { controller: self, handle, term, reconciler }.run(), if is_gateway => {}
                 () = self.keep_reinstating(handle, term), if is_gateway && !is_futures => {}
-                () = self.keep_standing_in(handle, term), if is_gateway => {}
-                () = reconciler.keep_verifying() => {}
+                () = StandIns { controller: self, handle, term }.run(), if is_gateway => {}
+                () = Verifier { reconciler, handle }.run() => {}
                 () = reconciler.keep_probing(), if !is_gateway => {}
                 () = reconciler.until_unwatched(), if !is_gateway => {}
             }
@@ -246,6 +248,12 @@ impl Reconciler<'_> {
         let reserved = self.handle.exchange().reserve(reads, priority);
         reserved
             .ok_or_else(|| local_error("waiting for request weight: the exchange's rate limit has no room"))
+    }
+
+    /// Reads the balances and positions, before every query that can wait.
+    pub(crate) async fn read_holdings(&self) -> Result<Holdings, ReadError> {
+        let _reservation = self.reserve(&[ReadKind::Holdings], Priority::TakeOver)?;
+        self.query_counted(self.handle.adapter.holdings()).await
     }
 
     /// Awaits a query, and counts its result for the circuit breaker.
@@ -318,6 +326,6 @@ fn local_error(message: impl Into<String>) -> ReadError {
 }
 
 /// Returns the pause that follows `pause` in an exponential backoff from zero.
-fn backoff(pause: Duration, longest: Duration) -> Duration {
+pub(crate) fn backoff(pause: Duration, longest: Duration) -> Duration {
     (pause * 2).clamp(RETRY_PAUSE, longest)
 }

@@ -17,10 +17,17 @@ use crate::account::AccountHandle;
 use crate::controller::Controller;
 use crate::limits::{LIFTED_TIME_MAX, STAND_IN_DELAY};
 
-impl Controller {
+/// The loop for the stand-in stops of one account in one term.
+pub(crate) struct StandIns<'a> {
+    pub(crate) controller: &'a Controller,
+    pub(crate) handle: &'a AccountHandle,
+    pub(crate) term: u64,
+}
+
+impl StandIns<'_> {
     /// Takes the steps of an account, each after its delay. Never returns.
-    pub(crate) async fn keep_standing_in(&self, handle: &AccountHandle, term: u64) {
-        let mut rounds = handle.rounds();
+    pub(crate) async fn run(self) {
+        let mut rounds = self.handle.rounds();
         let mut due_since: BTreeMap<PositionKey, (StandInStep, Instant)> = BTreeMap::new();
         let mut next_query_at = Instant::now();
         loop {
@@ -31,12 +38,12 @@ impl Controller {
             let earlier = std::mem::take(&mut due_since);
             let mut ripe = Vec::new();
             let mut to_resize = Vec::new();
-            for (position, step) in self.due_steps(handle, term) {
+            for (position, step) in self.due_steps() {
                 let same = earlier.get(&position).filter(|(earlier, _)| *earlier == step);
                 let since = same.map_or_else(Instant::now, |(_, since)| *since);
                 due_since.insert(position.clone(), (step, since));
 
-                let waits = matches!(step, StandInStep::Place { .. }) && self.pause_ends_before_proof(handle);
+                let waits = matches!(step, StandInStep::Place { .. }) && self.pause_ends_before_proof();
                 if since.elapsed() >= delay(step) && !waits {
                     ripe.push((position, step));
                 } else if matches!(step, StandInStep::Resize(_)) {
@@ -48,52 +55,52 @@ impl Controller {
             if !to_resize.is_empty() && Instant::now() >= next_query_at {
                 next_query_at = Instant::now() + STAND_IN_DELAY / 4;
                 for position in &to_resize {
-                    self.query_entries(handle, position);
+                    self.query_entries(position);
                 }
             }
 
             if ripe.iter().any(|(_, step)| matches!(step, StandInStep::Place { .. })) {
-                self.refresh_prices_for_stop(handle.exchange(), term).await;
+                self.controller.refresh_prices_for_stop(self.handle.exchange(), self.term).await;
             }
             for (position, _) in ripe {
                 let action = OrderAction::StandIn(StandIn { position, wall_ms: None });
-                self.0.replica.propose(vec![Action::Order(Box::new(action))]).await;
+                self.controller.0.replica.propose(vec![Action::Order(Box::new(action))]).await;
             }
         }
     }
 
     /// Asks for the fills of a position's open purchases, which a silent event stream can withhold. Without
     /// them a stop would be replaced by one that is too small, or by none.
-    fn query_entries(&self, handle: &AccountHandle, position: &PositionKey) {
-        let state = self.0.replica.local();
+    fn query_entries(&self, position: &PositionKey) {
+        let state = self.controller.0.replica.local();
         for order in state.orders().open_in(&position.account, &position.symbol) {
             if order.side() == Some(Side::Buy) && order.position_key() == *position {
-                handle.request_query(order.id);
+                self.handle.request_query(order.id);
             }
         }
     }
 
     /// Returns whether a stand-in on Spot had better wait for the breaker. If it failed too, its proof would
     /// hold back every other stop of its position for longer than the rest of the pause.
-    fn pause_ends_before_proof(&self, handle: &AccountHandle) -> bool {
-        let state = self.0.replica.local();
-        let Some(account) = state.trading().configuration.account(&handle.account) else { return false };
+    fn pause_ends_before_proof(&self) -> bool {
+        let state = self.controller.0.replica.local();
+        let Some(account) = state.trading().configuration.account(&self.handle.account) else { return false };
         let breaker = state.trading().breakers.get(&account.venue).filter(|it| it.phase == Phase::Open);
 
-        let adapter = &handle.adapter;
+        let adapter = &self.handle.adapter;
         let proof = Duration::from_millis(account.window_ms) + adapter.engine_delay() + adapter.read_lag();
         let rest = breaker.map(|breaker| Duration::from_millis(breaker.until.remaining_ms(state.now())));
         adapter.market() == Market::Spot && rest.is_some_and(|rest| !rest.is_zero() && rest < proof)
     }
 
-    fn due_steps(&self, handle: &AccountHandle, term: u64) -> Vec<(PositionKey, StandInStep)> {
-        let has_none = !requests::may_need_stand_in_steps(self.0.replica.local().desk());
-        if has_none || handle.exchange().admit(Purpose::Exit).is_err() {
+    fn due_steps(&self) -> Vec<(PositionKey, StandInStep)> {
+        let has_none = !requests::may_need_stand_in_steps(self.controller.0.replica.local().desk());
+        if has_none || self.handle.exchange().admit(Purpose::Exit).is_err() {
             return Vec::new();
         }
 
-        let Ok(present) = self.check_sender(term, handle) else { return Vec::new() };
-        requests::due_stand_in_steps(self.0.replica.local().desk(), &handle.account, present)
+        let Ok(present) = self.controller.check_sender(self.term, self.handle) else { return Vec::new() };
+        requests::due_stand_in_steps(self.controller.0.replica.local().desk(), &self.handle.account, present)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Limits the methods of each type in `crates/core`. Every method can reach every field, so a type with
+//! Limits the methods of each type of the product. Every method can reach every field, so a type with
 //! hundreds of them hides nothing from any.
 
 use std::collections::BTreeMap;
@@ -17,7 +17,7 @@ pub(crate) fn too_many() -> Result<Vec<String>> {
     let mut all = Vec::new();
     for directory in crate_directories()? {
         let directory = directory.strip_prefix(root())?.join("src").display().to_string();
-        if directory.starts_with("crates/core/") {
+        if !directory.starts_with("crates/testing/") && !directory.starts_with("crates/tools/") {
             let found = findings(&Source::read(&directory)?);
             all.extend(found.into_iter().map(|finding| format!("{directory}: {finding}")));
         }

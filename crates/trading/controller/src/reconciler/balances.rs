@@ -306,7 +306,7 @@ impl Reconciler<'_> {
     }
 
     /// Returns those of `symbols` that have no complete read of their trades that began at or after `since`.
-    pub(super) fn symbols_not_read_since<'a>(
+    pub(crate) fn symbols_not_read_since<'a>(
         &self,
         symbols: impl Iterator<Item = &'a Symbol>,
         since: Instant,

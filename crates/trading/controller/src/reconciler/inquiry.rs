@@ -273,7 +273,7 @@ impl Reconciler<'_> {
 
 /// Returns whether further queries will hardly resolve an order: its reports contradict each other, or the
 /// exchange has forgotten it.
-pub(super) fn needs_operator(order: &Order) -> bool {
+pub(crate) fn needs_operator(order: &Order) -> bool {
     let flags = flags(order, &order.venue);
     flags.quarantined || flags.forgotten
 }

@@ -20,13 +20,20 @@ use venue::{Holdings, ReadError, ReadKind};
 
 use super::Reconciler;
 use super::positions::position_findings;
+use crate::account::AccountHandle;
 use crate::budget::Priority;
 use crate::limits::{POLL_INTERVAL, POLL_LOAD_PERCENT};
 
-impl Reconciler<'_> {
+/// The loop that looks for fills while an account gets no events.
+pub(super) struct FillPoller<'a> {
+    pub(super) reconciler: &'a Reconciler<'a>,
+    pub(super) handle: &'a AccountHandle,
+}
+
+impl FillPoller<'_> {
     /// Polls whenever the account lacks events. Never returns.
-    pub(super) async fn poll_fills(&self) {
-        self.until_compared().await;
+    pub(super) async fn run(self) {
+        self.reconciler.until_compared().await;
         loop {
             let began = Instant::now();
             if self.handle.lacks_events() {
@@ -40,8 +47,13 @@ impl Reconciler<'_> {
     /// Returns the interval at which the polls of all accounts together leave room in the rate limit.
     fn poll_interval(&self) -> Duration {
         let exchange = self.handle.exchange();
-        let polled =
-            self.controller.accounts_at(exchange).iter().filter(|handle| handle.lacks_events()).count();
+        let polled = self
+            .reconciler
+            .controller
+            .accounts_at(exchange)
+            .iter()
+            .filter(|handle| handle.lacks_events())
+            .count();
         POLL_INTERVAL.max(exchange.shortest_interval(&[ReadKind::Holdings], polled, POLL_LOAD_PERCENT))
     }
 
@@ -53,10 +65,10 @@ impl Reconciler<'_> {
         // The trades of very few symbols weigh no more than the holdings, and show every fill.
         let weight_of_trades = symbols.len() * adapter.cost(ReadKind::Trades) as usize;
         if weight_of_trades > adapter.cost(ReadKind::Holdings) as usize {
-            let _reservation = self.reserve(&[ReadKind::Holdings], Priority::Routine)?;
-            let holdings = self.query_uncounted(adapter.holdings()).await?;
+            let _reservation = self.reconciler.reserve(&[ReadKind::Holdings], Priority::Routine)?;
+            let holdings = self.reconciler.query_uncounted(adapter.holdings()).await?;
             symbols.retain(|symbol| {
-                if self.is_futures {
+                if self.reconciler.is_futures {
                     self.position_differs(symbol, &holdings)
                 } else {
                     self.base_balance_differs(symbol, &holdings)
@@ -65,7 +77,7 @@ impl Reconciler<'_> {
         }
 
         for symbol in &symbols {
-            if let Some(state) = self.progress.lock().symbols.get_mut(symbol) {
+            if let Some(state) = self.reconciler.progress.lock().symbols.get_mut(symbol) {
                 state.request_read(Priority::Routine);
             }
         }
@@ -75,7 +87,7 @@ impl Reconciler<'_> {
 
     /// Returns the symbols in which an order rests at the exchange, or may do so.
     fn symbols_with_open_orders(&self) -> BTreeSet<Symbol> {
-        let state = self.state();
+        let state = self.reconciler.state();
         let account = &self.handle.account;
 
         let mut symbols = BTreeSet::new();
@@ -90,7 +102,7 @@ impl Reconciler<'_> {
 
     /// Returns whether a position in a symbol differs from the log by anything but its finding.
     fn position_differs(&self, symbol: &Symbol, holdings: &Holdings) -> bool {
-        let state = self.state();
+        let state = self.reconciler.state();
         let account = &self.handle.account;
         let findings = position_findings(state.trading(), account);
 
@@ -105,7 +117,7 @@ impl Reconciler<'_> {
     /// Returns whether the balance of a symbol's base asset differs from the log by anything but its finding.
     /// An unknown balance does not: its symbol would be read at every poll.
     fn base_balance_differs(&self, symbol: &Symbol, holdings: &Holdings) -> bool {
-        let state = self.state();
+        let state = self.reconciler.state();
         let trading = state.trading();
         let Some(instrument) = trading.configuration.instrument(self.handle.venue(), symbol) else {
             return false;

@@ -23,13 +23,20 @@ use venue::{ReadError, ReadKind};
 
 use super::Reconciler;
 use super::inquiry::needs_operator;
+use crate::account::AccountHandle;
 use crate::budget::Priority;
 use crate::limits::{QUESTIONS_MAX, STOP_POLL_INTERVAL, STOP_POLL_LOAD_PERCENT};
 
-impl Reconciler<'_> {
+/// The loop that looks for stops which have ended without an event.
+pub(super) struct StopPoller<'a> {
+    pub(super) reconciler: &'a Reconciler<'a>,
+    pub(super) handle: &'a AccountHandle,
+}
+
+impl StopPoller<'_> {
     /// Polls at each interval. Never returns.
-    pub(super) async fn poll_stops(&self) {
-        self.until_compared().await;
+    pub(super) async fn run(self) {
+        self.reconciler.until_compared().await;
 
         // Stops that their last query has not found.
         let mut missing = BTreeSet::new();
@@ -49,7 +56,7 @@ impl Reconciler<'_> {
     /// Returns the interval at which the polls of all accounts together leave room in the rate limit.
     fn stop_poll_interval(&self) -> Duration {
         let exchange = self.handle.exchange();
-        let accounts = self.controller.accounts_at(exchange);
+        let accounts = self.reconciler.controller.accounts_at(exchange);
         let weight = accounts.iter().map(|handle| handle.stop_poll_weight.load(Ordering::Relaxed)).sum();
         STOP_POLL_INTERVAL.max(exchange.interval_for(weight, STOP_POLL_LOAD_PERCENT))
     }
@@ -64,9 +71,9 @@ impl Reconciler<'_> {
         self.handle.stop_poll_weight.store(weight_of_queries.min(weight_of_list), Ordering::Relaxed);
 
         if weight_of_queries > weight_of_list {
-            let _reservation = self.reserve(&[ReadKind::OpenOrders], Priority::Urgent)?;
-            let listed = self.query_uncounted(adapter.open_orders()).await?;
-            let open = self.reported_orders(&listed.reports);
+            let _reservation = self.reconciler.reserve(&[ReadKind::OpenOrders], Priority::Urgent)?;
+            let listed = self.reconciler.query_uncounted(adapter.open_orders()).await?;
+            let open = self.reconciler.reported_orders(&listed.reports);
             stops.retain(|stop| !open.contains(&stop.id));
         }
         Ok(stops)
@@ -74,7 +81,7 @@ impl Reconciler<'_> {
 
     /// Returns the resting stops whose end could leave a position without its stop.
     fn stops_with_positions(&self) -> Vec<Row> {
-        let state = self.state();
+        let state = self.reconciler.state();
         let orders = state.orders();
         let account = &self.handle.account;
 
@@ -110,14 +117,14 @@ impl Reconciler<'_> {
     /// find it.
     async fn query_stop(&self, stop: &Order) -> Result<Vec<Report>, ReadError> {
         let id = stop.venue_order_id().or_else(|| stop.venue_stop_id());
-        let found = self.look_up(stop.symbol(), BTreeSet::from_iter(id)).await?;
+        let found = self.reconciler.look_up(stop.symbol(), BTreeSet::from_iter(id)).await?;
         Ok(found.into_values().flatten().collect())
     }
 
     /// Has the symbol of a stop read that the exchange has closed or triggered, and awaits the event of that.
     fn note_ended_stop(&self, stop: &Order, reports: &[Report]) {
         // Its event has usually arrived before the answer.
-        if !self.state().orders().is_resting(stop) {
+        if !self.reconciler.state().orders().is_resting(stop) {
             return;
         }
 
@@ -127,7 +134,7 @@ impl Reconciler<'_> {
         }
 
         // The target of its list has ended with it, and would count against the bot's next stop.
-        let mut progress = self.progress.lock();
+        let mut progress = self.reconciler.progress.lock();
         progress.unlisted.insert(stop.id);
         progress.unlisted.extend(stop.other_leg());
         if let Some(symbol) = progress.symbols.get_mut(stop.symbol()) {
@@ -139,8 +146,8 @@ impl Reconciler<'_> {
     /// Starts a comparison for a stop that the exchange does not find, as after the end of an old one. It
     /// does so only once, because a query can keep missing a stop that is open.
     fn note_missing_stop(&self, stop: &Order, missing: &mut BTreeSet<OrderId>) {
-        if self.is_past_read_lag(stop.venue.venue_ms) && missing.insert(stop.id) {
-            let mut progress = self.progress.lock();
+        if self.reconciler.is_past_read_lag(stop.venue.venue_ms) && missing.insert(stop.id) {
+            let mut progress = self.reconciler.progress.lock();
             let is_compared = progress.unlisted.contains(&stop.id);
             progress.has_gap |= !is_compared;
         }

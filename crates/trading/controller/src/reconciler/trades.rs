@@ -152,6 +152,13 @@ impl Reconciler<'_> {
         Ok(Listing::Known)
     }
 
+    /// Has the trades of a symbol read soon.
+    pub(crate) fn request_trades(&self, symbol: &Symbol) {
+        if let Some(symbol) = self.progress.lock().symbols.get_mut(symbol) {
+            symbol.request_read(Priority::Urgent);
+        }
+    }
+
     /// Returns the start of the unread trades.
     fn cursor(&self, symbol: &Symbol) -> TradesFrom {
         let state = self.state();

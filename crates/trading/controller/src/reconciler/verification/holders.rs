@@ -21,9 +21,10 @@ use domain::trading::{Holder, Market, PositionKey};
 use domain::{Decimal, Symbol, VenueOrderId};
 use venue::{OrderLookup, ReadError};
 
-use crate::reconciler::{Reconciler, local_error};
+use super::Verifier;
+use crate::reconciler::local_error;
 
-impl Reconciler<'_> {
+impl Verifier<'_> {
     /// Returns the rows that the journal lacks, without those that the fast path would join with the wrong
     /// order.
     pub(super) fn rows_for_fast_path(
@@ -48,7 +49,10 @@ impl Reconciler<'_> {
     ) -> Result<Vec<Trade>, ReadError> {
         let missing = differences.iter().filter_map(|difference| difference.missing.as_ref());
         let unexplained = missing.filter(|trade| self.order_in_memory(trade).is_none());
-        let found = self.look_up(symbol, unexplained.filter_map(venue_order_id).cloned().collect()).await?;
+        let found = self
+            .reconciler
+            .look_up(symbol, unexplained.filter_map(venue_order_id).cloned().collect())
+            .await?;
 
         let mut corrections = Vec::new();
         for Difference { missing, wrong } in differences {
@@ -92,7 +96,7 @@ impl Reconciler<'_> {
         };
 
         let journaled = {
-            let state = self.state();
+            let state = self.reconciler.state();
             let books = state.trading().journal.books.get(&self.handle.account);
             books.and_then(|books| books.stand_ins.get(&id).copied()).unwrap_or_default().decimal()
         };
@@ -114,7 +118,8 @@ impl Reconciler<'_> {
         }
 
         if let Some(client_id) = client_id {
-            let is_named = |order: &Row| self.state().desk().client_order_id(order) == Some(client_id);
+            let is_named =
+                |order: &Row| self.reconciler.state().desk().client_order_id(order) == Some(client_id);
             let named = self.find_order(client_id.order).await?;
             if let Some(order) = named.filter(|order| is_named(order) && explains(order, trade)) {
                 return Ok(Some(order));
@@ -123,8 +128,14 @@ impl Reconciler<'_> {
 
         // An external order has no id that leads to it. It matters only if its quantity stands for this
         // trade.
-        let stand_ins =
-            self.state().trading().journal.books.get(&self.handle.account).map(|it| it.stand_ins.clone());
+        let stand_ins = self
+            .reconciler
+            .state()
+            .trading()
+            .journal
+            .books
+            .get(&self.handle.account)
+            .map(|it| it.stand_ins.clone());
         for id in stand_ins.unwrap_or_default().into_keys() {
             let has_trade = |order: &Row| {
                 order.venue_order_id().as_ref() == venue_order_id(trade) && explains(order, trade)
@@ -138,14 +149,14 @@ impl Reconciler<'_> {
 
     async fn find_order(&self, id: OrderId) -> Result<Option<Row>, ReadError> {
         let extent = {
-            let state = self.state();
+            let state = self.reconciler.state();
             if let Some(order) = state.orders().get(id) {
                 return Ok(Some(order.clone()));
             }
             HistoryExtent::of(&state)
         };
 
-        let found = self.controller.0.replica.archive().find(&extent, id).await;
+        let found = self.reconciler.controller.0.replica.archive().find(&extent, id).await;
         found.map_err(|error| local_error(error.to_string()))
     }
 
@@ -156,14 +167,14 @@ impl Reconciler<'_> {
     fn orders_with_id_of(&self, trade: &Trade) -> Vec<Row> {
         let Some(id) = venue_order_id(trade) else { return Vec::new() };
         let name = (self.handle.account.clone(), trade.position().symbol.clone(), id.clone());
-        self.state().orders().claiming(&name).cloned().collect()
+        self.reconciler.state().orders().claiming(&name).cloned().collect()
     }
 
     /// Returns the holder that an external order would have: on futures the owner of the symbol, and with
     /// this cluster's tag the restored orders.
     fn holder_without_order(&self, position: &PositionKey, client_id: Option<ClientOrderId>) -> Holder {
-        let is_restored = client_id.is_some_and(|id| Some(id.tag) == self.state().desk().tag);
-        match self.configuration().owner_of(&position.account, &position.symbol) {
+        let is_restored = client_id.is_some_and(|id| Some(id.tag) == self.reconciler.state().desk().tag);
+        match self.reconciler.configuration().owner_of(&position.account, &position.symbol) {
             Some(owner) => Holder::Strategy(owner.clone()),
             None if is_restored => self.holder_of(position.held_by(Holder::Restored)),
             None => Holder::ByHand,
@@ -172,7 +183,7 @@ impl Reconciler<'_> {
 
     /// Returns the holder of the trades of an order in this position. Restored ones can return by themselves.
     fn holder_of(&self, position: PositionKey) -> Holder {
-        self.configuration().returned(&position).unwrap_or(position).holder
+        self.reconciler.configuration().returned(&position).unwrap_or(position).holder
     }
 }
 

@@ -6,10 +6,10 @@ use domain::trading::journal::comparison::{Period, compare_payments};
 use domain::trading::journal::{Movement, Verified};
 use venue::{IncomePage, ReadError, ReadKind};
 
+use super::Verifier;
 use super::schedule::Pass;
-use crate::reconciler::Reconciler;
 
-impl Reconciler<'_> {
+impl Verifier<'_> {
     pub(super) async fn verify_income(&self, pass: &Pass) -> Result<(), ReadError> {
         let mut rest = pass.period;
         let mut page_ms = rest.listed().start;
@@ -18,7 +18,7 @@ impl Reconciler<'_> {
         loop {
             let reservation = self.until_room_for(ReadKind::Income, pass).await?;
             let IncomePage { income, next_ms, unreadable, .. } =
-                self.query_uncounted(self.handle.adapter.income(page_ms)).await?;
+                self.reconciler.query_uncounted(self.handle.adapter.income(page_ms)).await?;
             drop(reservation);
 
             // Pages overlap.
@@ -50,7 +50,7 @@ impl Reconciler<'_> {
         listed: &[Income],
         has_unreadable: bool,
     ) -> Result<(), ReadError> {
-        self.record_futures(self.new_income(listed.to_vec())).await?;
+        self.reconciler.record_futures(self.reconciler.new_income(listed.to_vec())).await?;
 
         loop {
             let journaled = self.read_journaled(&pass.list, period).await?;

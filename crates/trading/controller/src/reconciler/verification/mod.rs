@@ -37,6 +37,7 @@ use venue::{ReadError, ReadKind};
 use self::schedule::Pass;
 pub(super) use self::schedule::Schedule;
 use super::{Reconciler, local_error};
+use crate::account::AccountHandle;
 use crate::budget::{Priority, Reservation};
 use crate::limits::{CLOCK_ERROR_MS, ROUND_PAUSE, VERIFICATION_LOAD_PERCENT};
 
@@ -46,10 +47,16 @@ struct Journaled {
     movements: Vec<Movement>,
 }
 
-impl Reconciler<'_> {
+/// The loop that compares the journal of an account with the exchange's lists.
+pub(super) struct Verifier<'a> {
+    pub(super) reconciler: &'a Reconciler<'a>,
+    pub(super) handle: &'a AccountHandle,
+}
+
+impl Verifier<'_> {
     /// Makes one pass after the other. Never returns.
-    pub(super) async fn keep_verifying(&self) {
-        self.until_compared().await;
+    pub(super) async fn run(self) {
+        self.reconciler.until_compared().await;
 
         loop {
             sleep(ROUND_PAUSE).await;
@@ -68,7 +75,7 @@ impl Reconciler<'_> {
     /// Makes a pass. It leaves out the time of a lost history file, where it could book a row twice, and
     /// records a doubt about that.
     async fn verify(&self, pass: &Pass) -> Result<(), ReadError> {
-        if pass.list == List::Wallet && !self.is_futures {
+        if pass.list == List::Wallet && !self.reconciler.is_futures {
             return self.verify_transfers(pass).await;
         }
         let Some((read_at, lost)) = self.lost_period(&pass.list, pass.period).await else {
@@ -98,7 +105,8 @@ impl Reconciler<'_> {
     /// Returns the part of a period that would need a lost history file, and the serial of the state.
     async fn lost_period(&self, list: &List, period: Period) -> Option<(Serial, Period)> {
         let (read_at, extent) = self.extent_for(list, period).ok()?;
-        let lost = self.controller.0.replica.archive().lost_period(&extent?, period.journaled()).await?;
+        let lost =
+            self.reconciler.controller.0.replica.archive().lost_period(&extent?, period.journaled()).await?;
         Some((read_at, period.part_that_needs(lost)))
     }
 
@@ -107,7 +115,7 @@ impl Reconciler<'_> {
     async fn begin_lists(&self) {
         let account = &self.handle.account;
         let is_due = {
-            let state = self.state();
+            let state = self.reconciler.state();
             // Provisional opening balances take in every difference, and so also a trade that is missing.
             let is_confirmed = state.trading().balances.get(account).is_some_and(|it| !it.is_provisional);
             is_confirmed && !books::lists_to_begin(state.desk(), account).is_empty()
@@ -115,7 +123,10 @@ impl Reconciler<'_> {
 
         if let Some(now_ms) = self.handle.adapter.venue().now_ms().filter(|_| is_due) {
             // If this fails, the next round tries again.
-            let _ = self.record_journal(JournalAction::Begin { from_ms: now_ms + CLOCK_ERROR_MS }).await;
+            let _ = self
+                .reconciler
+                .record_journal(JournalAction::Begin { from_ms: now_ms + CLOCK_ERROR_MS })
+                .await;
         }
     }
 
@@ -123,7 +134,7 @@ impl Reconciler<'_> {
     /// accounts stay within their share of the rate limit.
     async fn until_room_for(&self, read: ReadKind<'_>, pass: &Pass) -> Result<Reservation<'_>, ReadError> {
         let exchange = self.handle.exchange();
-        let accounts = self.controller.accounts_at(exchange).len();
+        let accounts = self.reconciler.controller.accounts_at(exchange).len();
         let paced_until =
             Instant::now() + exchange.shortest_interval(&[read], accounts, VERIFICATION_LOAD_PERCENT);
 
@@ -133,7 +144,7 @@ impl Reconciler<'_> {
         }
 
         loop {
-            self.may_query()?;
+            self.reconciler.may_query()?;
             if let Some(reservation) = exchange.reserve(&[read], Priority::Background) {
                 return Ok(reservation);
             }
@@ -148,7 +159,7 @@ impl Reconciler<'_> {
         let Some(extent) = extent else { return Ok(Journaled { read_at, movements: Vec::new() }) };
 
         let list = Some(list.clone());
-        let archive = self.controller.0.replica.archive();
+        let archive = self.reconciler.controller.0.replica.archive();
         let entries = archive
             .entries(&extent, &self.handle.account, needed, move |it| it.movement.list() == list)
             .await;
@@ -159,8 +170,9 @@ impl Reconciler<'_> {
     /// Returns the serial of the state, and the extent of the journal if a list has entries near a period.
     /// Most symbols of a large desk are idle, and need no file.
     fn extent_for(&self, list: &List, period: Period) -> Result<(Serial, Option<JournalExtent>), ReadError> {
-        let state = self.state();
-        let progress = self.progress_of(&state, list).ok_or_else(|| local_error("the list was removed"))?;
+        let state = self.reconciler.state();
+        let progress =
+            self.reconciler.progress_of(&state, list).ok_or_else(|| local_error("the list was removed"))?;
         let has_entries = progress.latest_ms >= period.journaled().start;
         Ok((state.serial(), has_entries.then(|| JournalExtent::of(&state))))
     }
@@ -174,10 +186,16 @@ impl Reconciler<'_> {
             tracing::warn!(%account, %list, from_ms, to_ms, entries, "correcting the journal by the exchange's list");
         }
 
-        let result = self.record_journal(JournalAction::Verified(Box::new(verified))).await;
+        let result = self.reconciler.record_journal(JournalAction::Verified(Box::new(verified))).await;
         // An unknown outcome may have booked them too.
-        self.progress.lock().schedule.has_corrections |= entries > 0;
+        self.reconciler.progress.lock().schedule.has_corrections |= entries > 0;
         result
+    }
+}
+
+impl Reconciler<'_> {
+    fn progress_of<'a>(&self, state: &'a State, list: &List) -> Option<&'a Progress> {
+        state.trading().journal.books.get(&self.handle.account)?.lists.get(list)
     }
 
     /// Proposes a command on the account's journal once. Fails unless the log has taken it.
@@ -187,10 +205,6 @@ impl Reconciler<'_> {
             return Err(local_error("the log did not take a record of the account's journal"));
         }
         Ok(())
-    }
-
-    fn progress_of<'a>(&self, state: &'a State, list: &List) -> Option<&'a Progress> {
-        state.trading().journal.books.get(&self.handle.account)?.lists.get(list)
     }
 }
 

@@ -21,6 +21,7 @@ use domain::{Serial, State};
 use tokio::time::Instant;
 use venue::ReadError;
 
+use super::Verifier;
 use crate::limits::{
     CLOCK_ERROR_MS, RETRY_PAUSE_MAX, UNREADABLE_ATTEMPTS, VERIFY_AGAIN_MS, VERIFY_DOUBTS_MS,
     VERIFY_INTERVAL_MS, WALLET_PAUSE,
@@ -118,7 +119,9 @@ impl Reconciler<'_> {
             books.requested_lists() == 0 && books::lists_to_begin(state.desk(), account).is_empty()
         })
     }
+}
 
+impl Verifier<'_> {
     pub(super) fn has_urgent_pass(&self) -> bool {
         self.next_pass().is_some_and(|pass| pass.is_urgent)
     }
@@ -126,12 +129,12 @@ impl Reconciler<'_> {
     /// Returns the pass that is due: an urgent one first, and among equals that of the list that is furthest
     /// behind.
     pub(super) fn next_pass(&self) -> Option<Pass> {
-        self.may_query().ok()?;
+        self.reconciler.may_query().ok()?;
         let now_ms = self.handle.adapter.venue().now_ms()?;
         let shown_ms = now_ms - self.handle.adapter.read_lag().as_millis() as i64 - CLOCK_ERROR_MS;
 
-        let schedule = &mut self.progress.lock().schedule;
-        let state = self.state();
+        let schedule = &mut self.reconciler.progress.lock().schedule;
+        let state = self.reconciler.state();
         let books = state.trading().journal.books.get(&self.handle.account)?;
         let in_use = self.lists_in_use(&state);
         schedule.follow(&state, books, &in_use, now_ms);
@@ -158,7 +161,7 @@ impl Reconciler<'_> {
     /// Ends the request that a pass has served, or pauses its list after a failure.
     pub(super) fn end_pass(&self, pass: &Pass, result: Result<(), ReadError>) {
         let Pass { list, period, .. } = pass;
-        let schedule = &mut self.progress.lock().schedule;
+        let schedule = &mut self.reconciler.progress.lock().schedule;
         match result {
             Ok(()) => {
                 schedule.failures.remove(list);
@@ -179,7 +182,7 @@ impl Reconciler<'_> {
 
                 let pause = backoff(earlier.map_or(Duration::ZERO, |earlier| earlier.pause), RETRY_PAUSE_MAX);
                 // The histories of a Spot wallet have a low rate limit of their own.
-                let is_spot_wallet = *list == List::Wallet && !self.is_futures;
+                let is_spot_wallet = *list == List::Wallet && !self.reconciler.is_futures;
                 let pause = if is_spot_wallet { pause.max(WALLET_PAUSE) } else { pause };
                 let failure =
                     Failure { count: pass.failures + 1, pause, at: Instant::now(), message: error.message };

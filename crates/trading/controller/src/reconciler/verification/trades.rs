@@ -9,8 +9,9 @@ use domain::trading::{Holder, PositionKey};
 use domain::{Serial, Symbol};
 use venue::{ReadError, ReadKind, Trades, TradesFrom};
 
+use super::Verifier;
 use super::schedule::Pass;
-use crate::reconciler::{Reconciler, local_error};
+use crate::reconciler::local_error;
 
 /// The rows that a pass has read, and still needs.
 #[derive(Default)]
@@ -19,14 +20,14 @@ struct Listed {
     has_unreadable: bool,
 }
 
-impl Reconciler<'_> {
+impl Verifier<'_> {
     pub(super) async fn verify_trades(&self, symbol: &Symbol, pass: &Pass) -> Result<(), ReadError> {
         let mut rest = pass.period;
         let mut from = TradesFrom::Time(rest.listed().start);
         let mut listed = Listed::default();
         loop {
             let reservation = self.until_room_for(ReadKind::Trades, pass).await?;
-            let page = self.query_uncounted(self.handle.adapter.trades(symbol, &from)).await?;
+            let page = self.reconciler.query_uncounted(self.handle.adapter.trades(symbol, &from)).await?;
             drop(reservation);
 
             // An exchange that does not know the symbol lists nothing.
@@ -64,7 +65,7 @@ impl Reconciler<'_> {
         let (mut read_at, mut differences) = self.compare_page(pass, period, &rows).await?;
         let for_fast_path = self.rows_for_fast_path(&differences.corrections, &listed.rows);
         if !for_fast_path.is_empty() {
-            self.record_trades(symbol, for_fast_path).await?;
+            self.reconciler.record_trades(symbol, for_fast_path).await?;
             (read_at, differences) = self.compare_page(pass, period, &rows).await?;
         }
 

@@ -16,11 +16,12 @@ use domain::{Asset, Serial};
 use planted::Bug;
 use venue::{ReadError, WalletEntry};
 
+use super::Verifier;
 use super::doubt_about_lost;
 use super::schedule::Pass;
 use crate::limits::{WALLET_ENTRY_DELAY_MS_MAX, WALLET_HISTORY_AGE_MAX};
+use crate::reconciler::local_error;
 use crate::reconciler::wallet::{explain_by, pair, transfer_of, with_distinct_times};
-use crate::reconciler::{Reconciler, local_error};
 
 /// The histories of a wallet beside the log at one moment.
 struct Histories<'a> {
@@ -31,7 +32,7 @@ struct Histories<'a> {
     books: &'a Books,
 }
 
-impl Reconciler<'_> {
+impl Verifier<'_> {
     pub(super) async fn verify_transfers(&self, pass: &Pass) -> Result<(), ReadError> {
         let period = Period { from_ms: pass.period.begun_ms, ..pass.period };
         let listed = Period { from_ms: period.to_ms - WALLET_HISTORY_AGE_MAX.as_millis() as i64, ..period };
@@ -69,7 +70,7 @@ impl Reconciler<'_> {
 
     /// Returns the serial of the state, and the balances and the books of the account at that moment.
     fn logged_wallet(&self) -> Result<(Serial, Balances, Books), ReadError> {
-        let state = self.state();
+        let state = self.reconciler.state();
         let (trading, account) = (state.trading(), &self.handle.account);
         let (logged, books) = trading
             .balances
@@ -111,10 +112,13 @@ impl Reconciler<'_> {
 
         // Their events can still arrive, and must not book them again.
         let now_ms = self.handle.adapter.venue().now_ms().unwrap_or_default();
-        transfers.iter().for_each(|transfer| self.progress.lock().booked.note(transfer, now_ms));
+        transfers.iter().for_each(|transfer| self.reconciler.progress.lock().booked.note(transfer, now_ms));
 
-        let result = self.record_balances(transfers.into_iter().map(BalanceEntry::Transfer).collect()).await;
-        self.progress.lock().schedule.has_corrections = true;
+        let result = self
+            .reconciler
+            .record_balances(transfers.into_iter().map(BalanceEntry::Transfer).collect())
+            .await;
+        self.reconciler.progress.lock().schedule.has_corrections = true;
         result
     }
 }

@@ -24,8 +24,8 @@ use domain::trading::{BlockCause, PositionKey, Subject, Total, TradingBlock};
 use domain::{AccountId, Asset, Decimal, State, StrategyId, Symbol};
 use venue::{Holdings, RowSubject, UnreadableRow};
 
-use super::inquiry::needs_operator;
 use crate::limits::{CLOSING_ORDERS_PER_PASS, CLOSING_PARTS_MAX};
+use crate::reconciler::needs_operator;
 use crate::rules::Rules;
 
 /// The log keeps only this text, and that of [`dust`]. Readers tell the two causes by their first words.

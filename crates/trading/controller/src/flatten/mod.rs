@@ -1,14 +1,17 @@
 //! Closes the positions of an account for a kill switch with `--flatten`.
 //!
-//! Each *pass* reads the account at the exchange, and proposes the market orders of its
-//! [plan](super::closing). The flatten ends when a pass finds nothing to close and nothing to wait for, and
-//! then logs the residuals: the positions that it had to leave. Until then `tenure status` shows why it
-//! waits. On futures the passes go on afterwards, for as long as a residual can still be closed.
+//! Each *pass* reads the account at the exchange, and proposes the market orders of its [plan](closing). The
+//! flatten ends when a pass finds nothing to close and nothing to wait for, and then logs the residuals: the
+//! positions that it had to leave. Until then `tenure status` shows why it waits. On futures the passes go on
+//! afterwards, for as long as a residual can still be closed.
 //!
 //! The log has the orders and the rounds, so the next leader continues. Only timers begin anew.
 //!
 //! A *retry* is a further order for a futures position that has used up its rounds. A Spot stop locks its
 //! coins, so it is lifted before their sale.
+
+mod closing;
+mod selling;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -17,15 +20,16 @@ use domain::orders::command::{Close, OrderAction, StopStep};
 use domain::orders::id::OrderId;
 use domain::trading::command::TradingAction;
 use domain::trading::flatten::Residual;
-use domain::trading::{PositionKey, Subject, Total};
+use domain::trading::{Market, PositionKey, Subject, Total};
 use domain::{Action, Symbol};
 use tokio::time::Instant;
-use venue::{Holdings, Purpose, ReadError, ReadKind};
+use venue::{Holdings, Purpose};
 
-use super::closing::{Pass, Plan, awaited_orders, delays_round};
-use super::{Reconciler, backoff};
-use crate::budget::Priority;
+use self::closing::{Pass, Plan, awaited_orders, delays_round};
+use crate::account::AccountHandle;
+use crate::controller::Controller;
 use crate::limits::{FLATTEN_ROUND_PAUSE, FLATTEN_RULES_WAIT, RETRY_PAUSE, RETRY_PAUSE_MAX};
+use crate::reconciler::{Reconciler, backoff};
 
 /// This leader's timers for the flatten of one kill switch.
 #[derive(Default)]
@@ -53,9 +57,18 @@ struct Doubt {
     visible_at: Instant,
 }
 
-impl Reconciler<'_> {
+/// The loop that advances the flattens of one account in one term. It reads the exchange through the
+/// reconciler.
+pub(crate) struct Flattener<'a> {
+    pub(crate) controller: &'a Controller,
+    pub(crate) handle: &'a AccountHandle,
+    pub(crate) term: u64,
+    pub(crate) reconciler: &'a Reconciler<'a>,
+}
+
+impl Flattener<'_> {
     /// Advances each flatten that has not ended on this account. Never returns.
-    pub(super) async fn keep_flattening(&self) {
+    pub(crate) async fn run(self) {
         let began = Instant::now();
         let mut rounds = self.handle.rounds();
         let mut flattens: BTreeMap<Subject, Timers> = BTreeMap::new();
@@ -87,7 +100,7 @@ impl Reconciler<'_> {
     fn active_flattens(&self) -> BTreeMap<Subject, bool> {
         let account = &self.handle.account;
         let mut active = BTreeMap::new();
-        for (subject, mass_cancel) in &self.state().trading().switches.mass_cancels {
+        for (subject, mass_cancel) in &self.controller.0.replica.local().trading().switches.mass_cancels {
             let Some(flatten) = &mass_cancel.flatten else { continue };
             let has_ended = !flatten.pending.contains(account);
             if !has_ended || flatten.retries(account) {
@@ -104,7 +117,7 @@ impl Reconciler<'_> {
         // An exit may pass a breaker that failures have opened. Only closing orders on futures count as
         // exits.
         exchange
-            .admit(if self.is_futures { Purpose::Exit } else { Purpose::Order })
+            .admit(if self.handle.adapter.market() != Market::Spot { Purpose::Exit } else { Purpose::Order })
             .map_err(|reason| reason.0)?;
 
         // The rules have the largest market order. The flatten waits for them only briefly, and then goes by
@@ -118,7 +131,7 @@ impl Reconciler<'_> {
     /// Returns whether to make a pass now: soon after a symbol has become ready, and otherwise with a growing
     /// pause. If so, it records the pass in `timers`.
     fn is_pass_due(&self, subject: &Subject, timers: &mut Timers) -> bool {
-        let state = self.state();
+        let state = self.controller.0.replica.local();
         let orders = state.orders();
         let awaited = awaited_orders(&state, subject, &self.handle.account);
         let delays = |id: &OrderId| orders.get(*id).is_some_and(|order| delays_round(&state, order));
@@ -149,7 +162,7 @@ impl Reconciler<'_> {
     /// are lost.
     fn query_closing_orders(&self, orders: impl Iterator<Item = OrderId>) {
         for order in orders.filter_map(|id| self.controller.order(id)) {
-            if order.is_closing && self.state().orders().is_resting(&order) {
+            if order.is_closing && self.controller.0.replica.local().orders().is_resting(&order) {
                 self.handle.request_query(order.id);
             }
         }
@@ -159,7 +172,7 @@ impl Reconciler<'_> {
     /// that says why it waits.
     async fn make_pass(&self, subject: &Subject, timers: &mut Timers) -> String {
         let settled = self.settled_doubts(timers);
-        let holdings = match self.read_holdings().await {
+        let holdings = match self.reconciler.read_holdings().await {
             Ok(holdings) => holdings,
             Err(error) => return format!("the account cannot be read: {error}"),
         };
@@ -185,11 +198,6 @@ impl Reconciler<'_> {
         }
     }
 
-    async fn read_holdings(&self) -> Result<Holdings, ReadError> {
-        let _reservation = self.reserve(&[ReadKind::Holdings], Priority::TakeOver)?;
-        self.query_counted(self.handle.adapter.holdings()).await
-    }
-
     /// Plans one pass from the log and the exchange's answer. `settled` has the positions whose difference no
     /// lag can explain any more.
     fn plan(
@@ -205,7 +213,7 @@ impl Reconciler<'_> {
         let present = self.controller.term_and_time(self.term);
         let rules = self.handle.exchange().rules.borrow().clone();
 
-        let state = self.state();
+        let state = self.controller.0.replica.local();
         let account = &self.handle.account;
         let awaited = awaited_orders(&state, subject, account);
         let pass = Pass {
@@ -231,14 +239,17 @@ impl Reconciler<'_> {
         for (key, doubt) in timers.doubts.iter().filter(|(_, doubt)| doubt.visible_at <= Instant::now()) {
             // The lag has passed. A read of the symbol's trades since then has brought every fill that the
             // log lacked.
-            let is_read = self.symbols_not_read_since([&key.symbol].into_iter(), doubt.visible_at).is_empty();
+            let is_read = self
+                .reconciler
+                .symbols_not_read_since([&key.symbol].into_iter(), doubt.visible_at)
+                .is_empty();
             if !is_read {
-                self.request_trades(&key.symbol);
+                self.reconciler.request_trades(&key.symbol);
             }
 
             // A futures exchange lets a closing order only reduce. On Spot an unseen sale would make it sell
             // the holdings.
-            if is_read || self.is_futures {
+            if is_read || self.handle.adapter.market() != Market::Spot {
                 settled.insert(key.clone(), doubt.logged);
             }
         }
@@ -253,15 +264,9 @@ impl Reconciler<'_> {
         let visible_at = Instant::now() + self.handle.adapter.read_lag();
         for (key, logged) in doubted {
             timers.doubts.entry(key).or_insert_with_key(|key| {
-                self.request_trades(&key.symbol);
+                self.reconciler.request_trades(&key.symbol);
                 Doubt { logged, visible_at }
             });
-        }
-    }
-
-    fn request_trades(&self, symbol: &Symbol) {
-        if let Some(symbol) = self.progress.lock().symbols.get_mut(symbol) {
-            symbol.request_read(Priority::Urgent);
         }
     }
 
