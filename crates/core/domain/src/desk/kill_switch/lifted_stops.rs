@@ -149,9 +149,10 @@ pub(crate) fn follow_lifted_stops(desk: &mut DeskMut<'_>, changed: &PositionKey)
 /// Returns whether the cluster is still responsible for a stop.
 /// It is while the stop is open, or has ended and must be placed again.
 fn is_still_lifted(desk: DeskView<'_>, stop: &Order, lifted: &LiftedStop) -> bool {
-    // A later cancel is the decision of a bot or an operator.
+    // A later cancel is the decision of a bot or an operator. That of a replacement can still fail with it.
     if stop.cancels.last() != lifted.cancel.as_ref() {
-        return false;
+        let can_stay = stop.end_at_venue().is_none() && !desk.has_firm_cancel(stop);
+        return can_stay && desk.clock.level >= level::SAFE_DEFAULTS;
     }
     let Some(end) = stop.end_at_venue() else { return true };
 
