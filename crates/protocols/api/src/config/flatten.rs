@@ -212,12 +212,24 @@ pub(super) fn progress(state: &State, subject: &Subject, flatten: &Flatten) -> v
     });
     let rests = rests.chain(removed.map(|key| left(key, state.trading().held(key), REMOVED)));
 
+    let booking = positions.iter().filter(|key| awaits_closing_fills(state, key)).map(|key| &key.account);
+    let pending = BTreeSet::from_iter(flatten.pending.iter().chain(booking));
+
     v1::Flatten {
-        pending_accounts: flatten.pending.iter().map(ToString::to_string).collect(),
+        pending_accounts: pending.into_iter().map(ToString::to_string).collect(),
         orders: flatten.orders,
         rests: rests.take(NOT_CANCELED_LISTED_MAX).collect(),
         direct: direct.take(NOT_CANCELED_LISTED_MAX).collect(),
     }
+}
+
+/// Returns whether the exchange has filled a closing order whose trades are not booked yet. Until they are,
+/// the books show the position, and its stops stay.
+fn awaits_closing_fills(state: &State, key: &PositionKey) -> bool {
+    state.orders().pending(&key.account).filter(|order| *order.symbol() == key.symbol).any(|order| {
+        let flags = order.flags();
+        order.is_closing && !order.is_stop() && flags.fills_pending && !flags.quarantined && !flags.forgotten
+    })
 }
 
 /// Converts a quantity that a flatten leaves open.
