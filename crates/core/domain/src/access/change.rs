@@ -34,7 +34,7 @@ impl Access {
         let changed = AccessAnswer::Changed(true);
         match action {
             AccessAction::AddUser { user, rights, .. } => {
-                // Scripts for earlier versions add the user `default`, which a new set-up has already.
+                // Only old logs replace the user `default`: the API refuses that.
                 let is_placeholder = |old: &User| {
                     user.as_str() == DEFAULT_USER && old.rights.role == Role::Client && old.rights != *rights
                 };

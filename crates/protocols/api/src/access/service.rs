@@ -5,7 +5,7 @@
 
 use access::{Caller, Gate, WouldBeRefused, password};
 use consensus::{ChainCheck, Replica};
-use domain::access::Issuer;
+use domain::access::{DEFAULT_USER, Issuer};
 use domain::{
     Access, AccessAction, AccessAnswer, AccessToken, Action, Answer, Audit, Credential, Role, Serial,
     UserName,
@@ -56,7 +56,7 @@ impl AccessControl {
         let Answer::Access(answer) = outcome.answer else { return Err(reused_request_id()) };
         match answer {
             AccessAnswer::Changed(_) | AccessAnswer::Issued(_) => Ok((header, answer)),
-            AccessAnswer::Exists => Err(Reason::Refused.status("there is a user of this name already")),
+            AccessAnswer::Exists => Err(user_exists()),
             AccessAnswer::Unknown => Err(Reason::UnknownUser.status("there is no such user or access token")),
             AccessAnswer::NoAdmin => {
                 Err(Reason::Refused
@@ -165,6 +165,16 @@ impl AccessService for AccessControl {
         let user = request::user(user, &mut faults);
         faults.into_result(Reason::Invalid)?;
         let (user, rights) = user.expect("the request has no errors");
+
+        // The log would replace a client of this name, and delete its tokens.
+        if user.as_str() == DEFAULT_USER {
+            let (_, present) =
+                self.read(|access| access.users.get(&user).map(|old| old.rights.clone())).await?;
+            if present.is_some_and(|present| present != rights) {
+                return Err(user_exists());
+            }
+        }
+
         let action = AccessAction::AddUser { user, rights, audit: self.audit("user add", reason) };
         let (header, _) = self.change(&id, action).await?;
         Ok(Response::new(v1::AddUserResponse { header: Some(header) }))
@@ -329,4 +339,8 @@ impl AccessService for AccessControl {
         let header = Some(local_header(&self.replica));
         Ok(Response::new(v1::DryRunResponse { header, refusals, truncated }))
     }
+}
+
+fn user_exists() -> Status {
+    Reason::Refused.status("there is a user of this name already")
 }

@@ -99,8 +99,8 @@ fn set_up_password_elects_and_rotates() {
         folder.as_admin(cure).await?;
         replies(&folder, "GET leader", "bot-6").await?;
 
-        // Scripts for earlier versions add this user themselves.
-        folder.as_admin("user add default --role trader --all-leases").await?;
-        replies(&folder, "GET grid", "bot").await
+        let replaced = folder.as_admin("user add default --role trader --all-leases").await;
+        ensure!(replaced.is_err_and(|error| format!("{error:#}").contains("of this name already")));
+        replies(&folder, "GET leader", "bot-6").await
     });
 }
