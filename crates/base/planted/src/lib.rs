@@ -5,6 +5,7 @@
 //! with [`plant`] at its start. Each is a bug that a careful author could have written, and breaks a promise
 //! that clients or operators can see.
 
+pub mod branches;
 pub mod limits;
 mod sabotage;
 

@@ -22,6 +22,7 @@
 
 mod replay;
 
+use std::cmp::Ordering;
 use std::fmt;
 
 pub use replay::*;
@@ -29,7 +30,7 @@ pub use replay::*;
 /// The *feature level* is the version of the rules that all nodes apply. New behaviour waits for its level,
 /// so that nodes of two builds apply one log alike. Its number is also that of the log format introduced with
 /// it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct FeatureLevel(pub u32);
 
 /// First version of the program that can read each level.
@@ -55,6 +56,12 @@ impl FeatureLevel {
 
     pub fn is_served(self) -> bool {
         self >= Self::OLDEST_SERVED
+    }
+
+    /// Returns whether a raise from this level to `raised` begins the rules of `level`.
+    #[track_caller]
+    pub(crate) fn crosses(self, raised: Self, level: Self) -> bool {
+        self < level && level <= raised
     }
 
     /// Returns the oldest version that can read this level, or `None` for a level that this build does not
@@ -113,6 +120,31 @@ pub const COUNTERS_ONLY_RISE: FeatureLevel = FeatureLevel(9);
 /// From this level on, a lease prefix covers the lease of a strategy only if it is the whole name, or ends
 /// with a separator.
 pub const WHOLE_LEASE_NAMES: FeatureLevel = FeatureLevel(9);
+
+impl Ord for FeatureLevel {
+    fn cmp(&self, other: &Self) -> Ordering {
+        self.0.cmp(&other.0)
+    }
+}
+
+/// A rule asks for its level with `>=` or `<`. A test inverts each such place once.
+impl PartialOrd for FeatureLevel {
+    fn partial_cmp(&self, other: &Self) -> Option<Ordering> {
+        Some(self.cmp(other))
+    }
+
+    #[inline]
+    #[track_caller]
+    fn lt(&self, other: &Self) -> bool {
+        planted::branches::decide(self.0 < other.0)
+    }
+
+    #[inline]
+    #[track_caller]
+    fn ge(&self, other: &Self) -> bool {
+        planted::branches::decide(self.0 >= other.0)
+    }
+}
 
 impl Default for FeatureLevel {
     fn default() -> Self {

@@ -214,29 +214,28 @@ pub(crate) fn follow_epoch(desk: &mut DeskMut<'_>, wall_ms: i64) {
 /// Brings the records up to the rules of a feature level that was just raised from `before`, with `audit`.
 pub(crate) fn follow_level(desk: &mut DeskMut<'_>, before: FeatureLevel, audit: &Audit) {
     let raised = desk.clock.level;
-    let has_reached = |level| before < level && level <= raised;
 
-    if has_reached(level::RISK_RULES) {
+    if before.crosses(raised, level::RISK_RULES) {
         bots::update_lease_timers(desk, GrantEnd::Ordinary);
         books::correct_closed_orders(desk);
     }
-    if has_reached(level::PROTECTION) {
+    if before.crosses(raised, level::PROTECTION) {
         kill_switch::note_keeping_mass_cancels(desk);
         protection::on(desk, Event::Enabled);
     }
-    if has_reached(level::STANDBYS) {
+    if before.crosses(raised, level::STANDBYS) {
         bots::follow_grants(desk, GrantEnd::Ordinary);
     }
 
     // The journal of each account opens with the sums that it has now.
-    if has_reached(level::JOURNAL)
+    if before.crosses(raised, level::JOURNAL)
         && let Some(recount) = Recount::begin(desk.view(), Cause::new(Kind::Opening, audit.wall_ms))
     {
         recount.end(desk);
         journal::write_entries(desk);
     }
 
-    if has_reached(level::SAFE_DEFAULTS) {
+    if before.crosses(raised, level::SAFE_DEFAULTS) {
         protection::on(desk, Event::MadeDefault);
         controls::write_safe_defaults(desk, audit);
     }
