@@ -1,12 +1,9 @@
 //! Command line of the checker. `cargo xtask risk` is the interface for people, and passes its options on.
 
-use domain::{FeatureLevel, level};
+use domain::FeatureLevel;
 use planted::Bug;
 
-pub(crate) const USAGE: &str = "usage: risk-checker [--seeds N] [--from N] [--seed N] [--steps N] [--level 5|6] [--market spot|futures] [--planted BUG]";
-
-/// Oldest feature level that has positions, which the model needs.
-const LEVEL_MIN: FeatureLevel = level::POSITIONS;
+pub(crate) const USAGE: &str = "usage: risk-checker [--seeds N] [--from N] [--seed N] [--steps N] [--level N] [--market spot|futures] [--planted BUG]";
 
 pub(crate) struct Options {
     pub(crate) first_seed: u64,
@@ -48,12 +45,12 @@ impl Options {
             }
         }
 
-        if !(LEVEL_MIN..=FeatureLevel::NEWEST).contains(&options.level) {
-            return Err(format!("--level must be from {} to {}", LEVEL_MIN.0, FeatureLevel::NEWEST.0));
-        }
-
-        if options.market.as_deref() == Some("futures") && options.level < level::FUTURES {
-            return Err(format!("--market futures needs --level {} or above", level::FUTURES.0));
+        if !(FeatureLevel::OLDEST_SERVED..=FeatureLevel::NEWEST).contains(&options.level) {
+            return Err(format!(
+                "--level must be from {} to {}",
+                FeatureLevel::OLDEST_SERVED.0,
+                FeatureLevel::NEWEST.0
+            ));
         }
         Ok(options)
     }

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use domain::orders::command::OrderAnswer;
 use domain::trading::SwitchResult;
 use domain::trading::command::TradingAnswer;
-use domain::{Answer, FeatureLevel, level};
+use domain::{Answer, FeatureLevel};
 
 use crate::actors::Actors;
 use crate::cluster::Cluster;
@@ -76,11 +76,6 @@ impl Replayable for Run {
 }
 
 impl Run {
-    /// Returns whether the state machine has the commands, fields and problems of feature level 6.
-    pub(crate) fn has_risk_rules(&self) -> bool {
-        self.cluster.state.level() >= level::RISK_RULES
-    }
-
     fn new(level: FeatureLevel, is_thorough: bool) -> Self {
         Self {
             cluster: Cluster::new(level),

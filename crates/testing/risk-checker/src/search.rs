@@ -6,8 +6,6 @@
 use std::collections::BTreeMap;
 use std::time::Instant;
 
-use domain::level;
-
 use crate::options::Options;
 use crate::shrink::{Replayable, shrink};
 use crate::violation::Kind;
@@ -45,19 +43,13 @@ pub(crate) fn search(options: &Options) -> bool {
     let seconds = started.elapsed().as_secs_f64();
     let Findings { seeds, steps, .. } = findings;
 
-    // An old level breaks many rules, and their scripts would hide the list.
-    let has_risk_rules = options.level >= level::RISK_RULES;
-    if has_risk_rules || options.seeds == 1 {
-        for (kind, occurrences) in &findings.violations {
-            (occurrences.print_script)(options, *kind, occurrences.first_seed);
-        }
+    for (kind, occurrences) in &findings.violations {
+        (occurrences.print_script)(options, *kind, occurrences.first_seed);
     }
 
-    // An idle probe is a failure only in a search that is large enough, and has both desks and all rules.
-    let must_cover = has_risk_rules
-        && options.market.is_none()
-        && seeds >= COVERAGE_SEEDS_MIN
-        && options.steps >= COVERAGE_STEPS_MIN;
+    // An idle probe is a failure only in a search that is large enough, and has both desks.
+    let must_cover =
+        options.market.is_none() && seeds >= COVERAGE_SEEDS_MIN && options.steps >= COVERAGE_STEPS_MIN;
     let has_coverage = !must_cover || print_coverage(&findings);
 
     for (kind, Occurrences { seeds, first_seed, .. }) in &findings.violations {
@@ -86,7 +78,7 @@ fn print_coverage(findings: &Findings) -> bool {
     idle.is_empty()
 }
 
-/// Runs the Spot desk with each seed, and the futures desk if the feature level has futures.
+/// Runs the Spot desk and the futures desk with each seed.
 fn run_seeds(options: &Options) -> Findings {
     let mut findings =
         Findings { applied: vec![0; Kind::ALL.len()], violations: BTreeMap::new(), seeds: 0, steps: 0 };
@@ -95,9 +87,7 @@ fn run_seeds(options: &Options) -> Findings {
         let _guard = SeedGuard(seed);
         findings.seeds += 1;
         findings.add_run::<run::Run>(options, seed);
-        if options.level >= level::FUTURES {
-            findings.add_run::<futures::Run>(options, seed);
-        }
+        findings.add_run::<futures::Run>(options, seed);
 
         // One violation is enough to show that the checker finds a planted bug.
         if options.bug.is_some() && !findings.violations.is_empty() {

@@ -320,7 +320,7 @@ pub(crate) struct Risk {
     /// Run one seed, and print each kind of violation as a golden script
     #[arg(long, conflicts_with_all = ["seeds", "from"])]
     pub(crate) seed: Option<u64>,
-    /// Feature level; by default the newest. Level 5 lists the rules that release 0.3.0 breaks
+    /// Feature level; by default the newest. The one before lists the harm of its defaults
     #[arg(long)]
     pub(crate) level: Option<u64>,
     /// Run only the desk of this market; by default each seed runs both
@@ -430,7 +430,7 @@ mod tests {
             "sim --planted",
             "sim --planted ack-before-sync",
             "risk",
-            "risk --seeds 20000 --steps 500 --from 0 --level 5",
+            "risk --seeds 20000 --steps 500 --from 0 --level 8",
             "risk --planted",
             "bench compare write --rounds 1 --help",
             "bench elections --minutes 1",
@@ -452,7 +452,7 @@ mod tests {
             "sim --books --protection --seed 1",
             "sim --planted none",
             "risk --seed 1 --seeds 2",
-            "risk --planted --level 5",
+            "risk --planted --level 8",
             "soak --minutes 1441",
             "power --cuts 0",
             "alerts --minutes 2",

@@ -37,8 +37,7 @@ impl Actors {
 
         // A few requests come from a bot that has lost its lease and not noticed.
         request.is_fenced = self.profile.has_crashes && self.rng.percent(3);
-        // The orders that `vary` makes need feature level 6.
-        Some(Event::Submit(if self.has_risk_rules { self.vary(request) } else { request }))
+        Some(Event::Submit(self.vary(request)))
     }
 
     /// Makes some stops trail or the leg of a list, and some market buys an order by amount.
@@ -85,7 +84,7 @@ impl Actors {
         let has_crashes = self.profile.has_crashes;
 
         if model.leases.grant(lease).is_some() {
-            let is_failure = self.has_risk_rules && self.rng.percent(70);
+            let is_failure = self.rng.percent(70);
             return (has_crashes && self.rng.percent(35)).then_some(Event::Release { lease, is_failure });
         }
 

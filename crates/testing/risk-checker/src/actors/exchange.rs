@@ -260,7 +260,7 @@ impl Actors {
         // Buyers pay the fraction, and sellers lose it.
         let fraction = if request.side == Side::Buy { BALANCE_UNIT - 1 } else { 0 };
         let amount = (trade.quantity * trade.price + fraction) / BALANCE_UNIT * BALANCE_UNIT;
-        let with_amount = Fact::Trade(Trade { amount: self.has_risk_rules.then_some(amount), ..trade });
+        let with_amount = Fact::Trade(Trade { amount: Some(amount), ..trade });
 
         if self.rng.percent(50) {
             return self.announce(request.label, request.place, with_amount);

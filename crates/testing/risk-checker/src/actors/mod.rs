@@ -29,8 +29,6 @@ use crate::terms::{DAY_MS, Label, Lease, MINUTE_MS};
 pub(crate) struct Actors {
     rng: Rng,
     profile: Profile,
-    /// Whether the commands and fields of feature level 6 may be used.
-    has_risk_rules: bool,
     /// Whether a desk file can say `long_only = false`.
     has_opt_outs: bool,
     now_ms: i64,
@@ -49,7 +47,6 @@ impl Actors {
         let mut actors = Self {
             rng,
             profile,
-            has_risk_rules: level >= level::RISK_RULES,
             has_opt_outs: level >= level::SAFE_DEFAULTS,
             now_ms: 0,
             labels: 0,

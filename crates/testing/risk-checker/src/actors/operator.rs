@@ -84,7 +84,7 @@ impl Actors {
             1..8 => {
                 // The model keeps one mass cancel at a time, so a running one is repeated.
                 let scope = model.switches.mass_cancel.as_ref().map_or(scope, |running| running.scope);
-                Event::MassCancel { scope, keep_stops: self.has_risk_rules && self.rng.percent(70) }
+                Event::MassCancel { scope, keep_stops: self.rng.percent(70) }
             }
             8..13 => Event::Mode(scope, Mode::ReduceOnly),
             13 => Event::Mode(scope, self.rng.pick(&[Mode::CancelOnly, Mode::Halted])),
@@ -135,7 +135,7 @@ impl Actors {
     /// this time.
     fn deal_with(&mut self, problem: Problem, model: &Model) -> Option<Event> {
         match problem {
-            Problem::ExitRefused(place) if self.has_risk_rules => {
+            Problem::ExitRefused(place) => {
                 let (table, limits) = model.desk.limits_on(place).find(|(_, limits)| limits.sizes_exits())?;
                 Some(Event::Edit(Edit::SetLimits(table, Limits { limit_exits: Some(false), ..*limits })))
             }
@@ -146,7 +146,7 @@ impl Actors {
             }
             Problem::CoinsMissing(symbol) => Some(Event::Transfer(symbol, 3 * ONE)),
             Problem::Stranded(place) => self.clear_stranded(place, model),
-            Problem::DayAhead if self.has_risk_rules => Some(Event::SetDay),
+            Problem::DayAhead => Some(Event::SetDay),
             // Fees in BNB count only once a symbol gives BNB a price.
             Problem::FeesLeftOut(_) if self.rng.percent(20) => {
                 Some(Event::Edit(Edit::AddSymbol(Symbol::Bnb)))
@@ -183,7 +183,7 @@ impl Actors {
         StrategySettings {
             accounts: Account::ALL.map(|account| account == favourite || self.rng.percent(75)),
             cancel_after_ms: self.rng.maybe(65, &[1_000, 2_000, 5_000]),
-            keep_stops: self.has_risk_rules && self.rng.percent(50),
+            keep_stops: self.rng.percent(50),
         }
     }
 
@@ -199,10 +199,8 @@ impl Actors {
             position_max: rng.maybe(60, &[ONE, 2 * ONE, 5 * ONE]),
             daily_loss_max: rng.maybe(40, &[10 * ONE, 60 * ONE]),
             price_collar_bps: rng.maybe(15, &[500]),
-            limit_exits: rng.maybe(75, &[false, true]).filter(|_| self.has_risk_rules),
-            long_only: rng
-                .maybe(50, &[true, false])
-                .filter(|holds| if *holds { self.has_risk_rules } else { self.has_opt_outs }),
+            limit_exits: rng.maybe(75, &[false, true]),
+            long_only: rng.maybe(50, &[true, false]).filter(|holds| *holds || self.has_opt_outs),
         };
         Edit::SetLimits(Table { owner, symbol: rng.maybe(25, &[self.profile.favourite.symbol]) }, limits)
     }

@@ -37,7 +37,7 @@ impl Replayable for Run {
 
     fn from_seed(seed: u64, steps: usize, level: FeatureLevel) -> Self {
         let mut run = Self::new(level, false);
-        let mut actors = Actors::new(seed, level);
+        let mut actors = Actors::new(seed);
 
         while run.steps.len() < steps && !run.tally.are_books_spoiled() {
             let step = actors.next_step(&run.model, &run.cluster);

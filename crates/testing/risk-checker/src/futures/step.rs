@@ -115,7 +115,7 @@ pub(crate) struct Request {
     pub(super) is_fenced: bool,
 }
 
-/// Field of feature level 7. None of them may change the class of an order, or a limit on it.
+/// A further field of an order. None of them may change the class of an order, or a limit on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Extra {
     /// The stop trails at once, and its stop price is not sent.

@@ -48,10 +48,10 @@ impl Model {
         chosen.iter().map(|stop| stop.label).collect()
     }
 
-    /// Returns whether the rules of `docs/protection.md` apply to a position. They need their feature level,
-    /// and before the safe defaults a gateway account.
+    /// Returns whether the rules of `docs/protection.md` apply to a position. Before the safe defaults they
+    /// need a gateway account.
     pub(crate) fn is_under_protection(&self, place: Place) -> bool {
-        let has_rules = self.has_safe_defaults || self.has_protection && place.account == Account::Main;
+        let has_rules = self.has_safe_defaults || place.account == Account::Main;
         has_rules && self.desk.accounts.contains(&place.account)
     }
 

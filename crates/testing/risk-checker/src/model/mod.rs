@@ -64,19 +64,13 @@ pub(crate) struct Model {
     reserve_used: BTreeMap<Strategy, usize>,
     incidents: BTreeMap<Place, Incidents>,
     journal: Journal,
-    /// Whether the rules of `docs/protection.md` hold that need no `protect_positions`.
-    has_protection: bool,
     /// Whether a missing key has its safe value, and the rules of that feature level hold.
     pub(crate) has_safe_defaults: bool,
 }
 
 impl Model {
     pub(crate) fn new(level: FeatureLevel) -> Self {
-        Self {
-            has_protection: level >= level::PROTECTION,
-            has_safe_defaults: level >= level::SAFE_DEFAULTS,
-            ..Self::default()
-        }
+        Self { has_safe_defaults: level >= level::SAFE_DEFAULTS, ..Self::default() }
     }
 }
 

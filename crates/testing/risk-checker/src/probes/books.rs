@@ -156,9 +156,7 @@ impl Run {
     /// are not known yet.
     fn compare_cash(&mut self) {
         let balances = self.cluster.state.trading().balances.get(&NAMES.account(Account::Main));
-        let Some(balance) =
-            balances.filter(|_| self.has_risk_rules()).map(|balances| balances.of(&NAMES.quote))
-        else {
+        let Some(balance) = balances.map(|balances| balances.of(&NAMES.quote)) else {
             return;
         };
 

@@ -36,12 +36,11 @@ impl Run {
         let detail = || format!("the cancel of order o{label} is answered with {reasons:?}");
 
         // A rightful cancel of an open order must pass, and any other cancel of the cluster must be refused.
-        // The latter holds from feature level 6 on: below it the leader alone times a lost lease.
         if is_entitled && !order.is_closed {
             let kind =
                 if model.desk.permits(order.place) { Kind::CancelRefused } else { Kind::StrandedOrderStays };
             self.tally.check(kind, reasons.is_empty(), detail);
-        } else if by == Canceler::Cluster && self.has_risk_rules() {
+        } else if by == Canceler::Cluster {
             self.tally.check(Kind::CanceledWithoutCause, !reasons.is_empty(), detail);
         }
 
@@ -78,7 +77,7 @@ impl Run {
         let is_new = self.model.switches.mass_cancel.is_none();
         let stops = self.model.mass_cancel(scope, keep_stops);
 
-        if is_new && stops > 0 && self.has_risk_rules() {
+        if is_new && stops > 0 {
             let found =
                 self.cluster.state.trading().switches.mass_cancels[&NAMES.subject(scope)].canceled_stops;
             let expected = if keep_stops { 0 } else { stops as u64 };

@@ -58,15 +58,12 @@ impl Run {
             self.probe_moves();
         }
 
-        // Below feature level 6 the leader alone times a lost lease, and `status` has none of these problems.
-        if self.has_risk_rules() {
-            self.probe_cancels();
-            if self.is_due(PROBLEMS_EVERY) {
-                self.probe_problems();
-            }
-            if self.is_due(FLATTEN_EVERY) {
-                self.probe_flatten();
-            }
+        self.probe_cancels();
+        if self.is_due(PROBLEMS_EVERY) {
+            self.probe_problems();
+        }
+        if self.is_due(FLATTEN_EVERY) {
+            self.probe_flatten();
         }
     }
 

@@ -7,11 +7,11 @@
 //! unless its condition holds. Probes vary their orders by the time of the step, so that a replay makes the
 //! same ones.
 
+use domain::Answer;
 use domain::desk::status::{self, Advice};
 use domain::orders::Reason;
 use domain::orders::reason::{Field, Limit, Mode};
 use domain::trading::BlockCause;
-use domain::{Answer, level};
 
 use crate::model::orders::{Order, worst_case};
 use crate::model::verdict::{Control, Controls, Verdict};
@@ -80,8 +80,7 @@ impl Run {
     /// asks no verdict, so it also shows what the defaults of the last feature level have let pass.
     fn judge_own_coins(&mut self, request: &Request) {
         let Request { place, side, label, .. } = *request;
-        let is_promised = self.cluster.state.level() >= level::STAND_IN_STOPS;
-        if !is_promised || side != Side::Sell || self.model.file.long_only(place) == Some(false) {
+        if side != Side::Sell || self.model.file.long_only(place) == Some(false) {
             return;
         }
 
@@ -286,7 +285,7 @@ impl Run {
     /// Checks that a refusal has the advice that `docs/desk.md` promises: set `limit_exits`, assign a trade
     /// by hand, or cancel first.
     fn judge_advice(&mut self, request: &Request, verdict: &Verdict, reasons: &[Reason]) {
-        if !self.has_risk_rules() || verdict.refusing.contains(Control::Names) {
+        if verdict.refusing.contains(Control::Names) {
             return;
         }
         let replaced = request.replaces.and_then(|old| self.cluster.order(old)).map(|old| old.id);

@@ -34,7 +34,7 @@ impl Actors {
             _ => return self.amendment(model).map(Event::Amend),
         };
 
-        if self.profile.has_extras && self.rng.percent(35) {
+        if self.rng.percent(35) {
             request.extra = self.rng.among(Extra::ALL.into_iter().filter(|extra| extra.fits(&request)));
         }
 

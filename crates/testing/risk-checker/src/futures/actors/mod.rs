@@ -12,7 +12,6 @@ mod operator;
 use std::collections::VecDeque;
 
 use domain::trading::futures::settings::PositionMode;
-use domain::{FeatureLevel, level};
 use exchange::{Exchange, Message};
 
 use super::cluster::Cluster;
@@ -51,15 +50,13 @@ struct Profile {
     has_external_orders: bool,
     /// Whether trades get lost, and settings change at the exchange.
     has_differences: bool,
-    /// Whether orders can have the fields of feature level 7, and can be adopted.
-    has_extras: bool,
     /// Whether the strategies have `protect_positions`. The model knows only its effect on `position_max`, so
     /// such a run has neither switches nor cancels for a lost lease.
     protects_positions: bool,
 }
 
 impl Actors {
-    pub(super) fn new(seed: u64, level: FeatureLevel) -> Self {
+    pub(super) fn new(seed: u64) -> Self {
         let mut rng = Rng(seed ^ FUTURES_SEED);
         let mut profile = Profile {
             mode: rng.pick(&[PositionMode::OneWay, PositionMode::Hedge]),
@@ -69,11 +66,9 @@ impl Actors {
             has_switches: rng.percent(60),
             has_external_orders: rng.percent(50),
             has_differences: rng.percent(35),
-            has_extras: level >= level::FUTURES_ORDERS,
             protects_positions: false,
         };
-        let can_protect =
-            level >= level::PROTECTION && profile.mode == PositionMode::OneWay && !profile.has_switches;
+        let can_protect = profile.mode == PositionMode::OneWay && !profile.has_switches;
         profile.protects_positions = can_protect && rng.percent(70);
 
         let mut actors = Self {
@@ -158,7 +153,7 @@ impl Actors {
             95 if self.profile.has_differences => return self.cause_difference(),
             96 => return Some(self.new_limits()),
             97..99 => return Some(self.pass_time()),
-            99 if self.profile.has_external_orders && self.profile.has_extras => return self.adopt(model),
+            99 if self.profile.has_external_orders => return self.adopt(model),
             _ => {}
         }
         None

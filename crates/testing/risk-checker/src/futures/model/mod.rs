@@ -57,19 +57,13 @@ pub(super) struct Model {
     pub(super) findings: BTreeMap<Finding, (Symbol, Amount)>,
     /// Symbols whose settings differ from the desk file; `None` is the account.
     pub(super) setting_differences: BTreeSet<Option<Symbol>>,
-    /// Whether the rules of `docs/protection.md` hold that need no `protect_positions`.
-    has_protection: bool,
     /// Whether `position_max` counts a reversal in full only while a stop is open.
     reverses_without_stop: bool,
 }
 
 impl Model {
     pub(super) fn new(level: FeatureLevel) -> Self {
-        Self {
-            has_protection: level >= level::PROTECTION,
-            reverses_without_stop: level >= level::SAFE_DEFAULTS,
-            ..Self::default()
-        }
+        Self { reverses_without_stop: level >= level::SAFE_DEFAULTS, ..Self::default() }
     }
 
     pub(super) fn advance(&mut self, now_ms: i64) {

@@ -3,8 +3,8 @@
 //!
 //! A mass cancel keeps the stops that can only reduce their position, until they are *given up*. A *flatten*
 //! also closes the positions, with one market order a *round* for each, and at its end gives up the stops,
-//! except those of a position that it has left open. Under the *protection rules* of `docs/protection.md`,
-//! which need their feature level, a flatten does not wait for orders that are still being sent.
+//! except those of a position that it has left open. A flatten does not wait for orders that are still being
+//! sent.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -107,7 +107,7 @@ impl Model {
     /// Accepts the cancel of a stop whose position a flatten has left, if trades have closed that position
     /// since.
     pub(in crate::futures) fn give_up_if_closed(&mut self, stop: Request) {
-        let is_closed = self.has_protection && self.books.quantity(stop.position) == 0;
+        let is_closed = self.books.quantity(stop.position) == 0;
         if let Some(mass_cancel) = &mut self.mass_cancel
             && mass_cancel.residual == Some(stop.position)
             && is_closed
@@ -145,17 +145,14 @@ impl Model {
             // Rounds never go back, and their number is limited.
             let last_round = running.rounds.get(&position).copied().unwrap_or(1);
             let has_round = (last_round..=FLATTEN_ROUNDS_MAX).contains(&round);
-            running.scope == scope
-                && running.is_flattening
-                && (running.is_drained || self.has_protection)
-                && has_round
+            running.scope == scope && running.is_flattening && has_round
         });
 
-        // Under the protection rules an order that the exchange has not shown does not delay the flatten.
+        // An order that the exchange has not shown does not delay the flatten.
         let blocks_close = |order: &Order| {
             order.request.position.symbol == position.symbol
                 && self.is_in_mass_cancel(order)
-                && !(self.has_protection && order.is_unsent())
+                && !order.is_unsent()
         };
         is_flattening && scope.covers(position.place()) && !self.open_orders().any(blocks_close)
     }

@@ -35,9 +35,8 @@ impl Model {
         let is_within =
             request.position.closing_side().is_none() && (1..=closable).contains(&request.quantity);
 
-        // From the feature level of protection on, the cluster adds the flag to an order that it would refuse
-        // without.
-        let needs_flag = self.has_protection && is_within && !self.verdict(&request).refusing.is_empty();
+        // The cluster adds the flag to an order that it would refuse without.
+        let needs_flag = is_within && !self.verdict(&request).refusing.is_empty();
         Request { reduce_only: request.reduce_only || needs_flag, ..request }
     }
 
@@ -46,7 +45,7 @@ impl Model {
         let place = order.request.position.place();
         let is_in_scope =
             self.mass_cancel.as_ref().is_some_and(|mass_cancel| mass_cancel.scope.covers(place));
-        self.has_protection && is_in_scope && order.request.is_stop() && !self.is_in_mass_cancel(order)
+        is_in_scope && order.request.is_stop() && !self.is_in_mass_cancel(order)
     }
 
     /// Judges an amendment like an order with its terms, which adds only what the order does not count with
