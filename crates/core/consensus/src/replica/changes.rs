@@ -7,8 +7,10 @@
 
 use domain::Audit;
 use domain::{FeatureLevel, NodeId};
+use tokio::time::timeout;
 
 use super::Replica;
+use crate::limits::LEADER_WAIT;
 use crate::types::Member;
 use crate::{AdminError, Beginning, Change, ProposeError, Upgrade};
 
@@ -61,6 +63,16 @@ impl Replica {
 
         // Another node may just have raised the level.
         let reading = self.read().await.map_err(|_| ProposeError::NoQuorum)?;
+
+        // A new cluster records its level just after its first election.
+        let mut applied = self.watch();
+        let recorded = async {
+            while !self.local().level().is_recorded() {
+                applied.changed().await;
+            }
+        };
+        let _ = timeout(LEADER_WAIT, recorded).await;
+
         let level = reading.state().level();
         if needed <= level { Ok(()) } else { Err(ProposeError::LevelTooLow { needed }) }
     }

@@ -1,4 +1,4 @@
-//! A client's id is bound to its request: at every node, and from feature level 6 on.
+//! A client's id is bound to its request, at every node.
 
 use std::time::Duration;
 

@@ -142,6 +142,8 @@ impl Desk {
     }
 
     async fn passes(&self, order: OrderAction) -> bool {
+        // A follower would not have counted the last order yet.
+        self.cluster.replica(1).read().await.expect("a quorum");
         self.offer(1, vec![Action::Order(Box::new(order))]).await[0]
     }
 }
