@@ -26,7 +26,7 @@ fn member(id: u64) -> v1::Member {
 fn answer(id: u64) -> v1::StatusResponse {
     let node = v1::NodeStatus {
         member: Some(member(id)),
-        version: "0.3.0".into(),
+        version: "0.7.0".into(),
         level: LEVEL,
         newest_level: LEVEL,
         ..Default::default()

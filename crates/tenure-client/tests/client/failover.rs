@@ -189,7 +189,7 @@ async fn silent_node_gets_no_resume() {
     let (began, released) = (Instant::now(), release_kill_switch(&client));
     let _probe = silent.expect("WhoAmI").await;
 
-    // A node of 0.1.0 does not know the probe.
+    // A node that does not know the probe is alive all the same.
     second.expect("WhoAmI").await.fail(Status::unimplemented(""));
     second.expect("SetKillSwitch").await.send(v1::SetKillSwitchResponse::default());
 

@@ -1,5 +1,5 @@
-//! Records of feature level 7 in a fixture: the state of a lease, adopted orders, lost stops, trailing stops
-//! on futures, silences and safeguards.
+//! Records of standbys and protection in a fixture: the state of a lease, adopted orders, lost stops,
+//! trailing stops on futures, silences and safeguards.
 
 use anyhow::Result;
 use serde_json::{Value, json};

@@ -43,7 +43,7 @@ enum Condition {
     Running,
     /// It has started at this time of the model's clock.
     Restarted(i64),
-    /// It runs 0.4.0.
+    /// It reports no uses of tokens.
     Older,
     Down,
     /// It is down and no member any more, which only node c has yet to learn.

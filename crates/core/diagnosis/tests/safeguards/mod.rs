@@ -171,7 +171,7 @@ fn permissions_are_missed_where_they_were() {
     let switched_off = SafeguardRecords { permissions_off_unix_ms: Some(0), ..dev(0) };
     assert_eq!(found(switched_off), "permissions_off");
 
-    // Below feature level 7 the state has no such time.
+    // An old state has no such time.
     let open = SafeguardRecords { enforced: false, ..set_up(0, Vec::new()) };
     assert_eq!(found(open.clone()), "permissions_off");
     assert_eq!(found(SafeguardRecords { since_unix_ms: None, ..open }), "", "a member without a state");

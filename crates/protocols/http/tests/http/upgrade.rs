@@ -15,7 +15,7 @@ async fn upgrade_shows_builds_and_finishes_once() {
 
     let refused = node.post("/api/v1/upgrade/finish", r#"{"reason":" "}"#).await;
     refused.assert_refused(400, "INVALID", "reason");
-    let finished = node.post("/api/v1/upgrade/finish", r#"{"reason":"all run 0.5.0"}"#).await;
+    let finished = node.post("/api/v1/upgrade/finish", r#"{"reason":"all run 0.7.0"}"#).await;
     assert_eq!((finished.status, finished.json()), (200, json!({"level": 9})));
     assert_eq!(node.get("/api/v1/status").await.json()["level"], 9);
 }

@@ -1,8 +1,7 @@
 //! Commands that move an element from one list to another: `LMOVE`, `BLMOVE`, and their older forms
 //! `RPOPLPUSH` and `BRPOPLPUSH`.
 //!
-//! A move is one action of the log, from feature level 6 on. If the target has another type or no room, the
-//! element stays.
+//! A move is one action of the log. If the target has another type or no room, the element stays.
 
 use domain::{Action, Answer, Key, Refusal, Side};
 

@@ -1,5 +1,5 @@
-//! HTTP requests of a recording for what feature level 7 has added: the state of a lease, hand-overs,
-//! protection, adoption, silences and safeguards.
+//! HTTP requests of a recording for the state of a lease, hand-overs, protection, adoption, silences and
+//! safeguards.
 
 use serde_json::json;
 use tests::replay::HttpExchange;

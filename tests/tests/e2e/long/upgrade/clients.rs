@@ -15,15 +15,15 @@ use crate::long::fixture_desk::example_of;
 /// Every build of the tests proves that the programs still compile.
 #[allow(dead_code, clippy::needless_update, reason = "a user's program, whose messages can get new fields")]
 #[path = "../../../../fixtures/clients/0.6.0/desk.rs"]
-mod written_for_0_4_0;
+mod desk_program;
 
 #[allow(dead_code, clippy::needless_update, reason = "as above")]
 #[path = "../../../../fixtures/clients/0.6.0/standby.rs"]
-mod written_for_0_5_0;
+mod standby_program;
 
 #[allow(dead_code, clippy::needless_update, reason = "as above")]
 #[path = "../../../../fixtures/clients/0.6.0/halt.rs"]
-mod written_for_0_6_0;
+mod halt_program;
 
 const PROGRAMS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures/clients");
 const PYTHON_PROGRAMS: [&str; 3] = ["0.6.0/desk.py", "0.6.0/standby.py", "0.6.0/halt.py"];

@@ -145,7 +145,7 @@ pub(crate) async fn replay(recording: &Recording) -> Result<Recording> {
 /// Returns a description of each reply that differs from its recording.
 fn compare(present: &Conversation, recorded: &mut Conversation) -> Vec<String> {
     let http = present.http.iter().zip(&mut recorded.http).filter_map(|(present, recorded)| {
-        correct(present, recorded);
+        correct(recorded);
         let what = difference(&comparable_http(present), &comparable_http(recorded), &http_rule)?;
         Some(format!("{} {}: {what}", recorded.request, recorded.body))
     });
@@ -159,15 +159,7 @@ fn compare(present: &Conversation, recorded: &mut Conversation) -> Vec<String> {
 }
 
 /// Corrects replies of releases that were wrong, each for a reason that the changelog names.
-fn correct(present: &HttpExchange, recorded: &mut HttpExchange) {
-    // 0.1.0 refused an order beyond a limit of size with 429 and a time to retry, so clients repeated forever
-    // what could never pass.
-    if recorded.response["reason"] == "LIMIT" && (recorded.status, present.status) == (429, 422) {
-        recorded.status = 422;
-        recorded.response["code"] = 422.into();
-        recorded.headers.remove("retry-after");
-    }
-
+fn correct(recorded: &mut HttpExchange) {
     // Up to 0.6.0 no stop of a direct account counted as protective, so a halt took both legs of an OCO list
     // for entries.
     if recorded.body["close_position"] == true && recorded.response["flags"] == json!([]) {
