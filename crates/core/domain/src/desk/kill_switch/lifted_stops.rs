@@ -93,6 +93,21 @@ pub(crate) fn note_adopted_stops(desk: &mut DeskMut<'_>, key: &PositionKey) {
     }
 }
 
+/// Makes the cluster responsible again for a Spot stop of its own whose cancel was taken back. Its bot would
+/// not cancel it for an exit.
+pub(crate) fn note_kept_stop(desk: &mut DeskMut<'_>, id: OrderId) {
+    let view = desk.view();
+    let is_own = |stop: &&Row| stop.market == Market::Spot && may_be_of_cluster(view, stop);
+    let stop = view.orders.get(id).filter(is_own).filter(|stop| stop.cancels.is_empty());
+
+    if let Some(position) = stop.and_then(|stop| protection::position_behind(view, stop))
+        && desk.clock.level >= level::SAFE_DEFAULTS
+    {
+        let record = LiftedStop { position, cancel: None, attempts: 0 };
+        desk.trading.switches.lifted_stops.entry(id).or_insert(record);
+    }
+}
+
 /// Returns whether the cluster has placed a stop by itself, or may have done so in a lost part of the log.
 pub(crate) fn may_be_of_cluster(desk: DeskView<'_>, stop: &Order) -> bool {
     stop.is_closing || is_adopted_from_lost_log(desk, stop)
@@ -149,10 +164,9 @@ pub(crate) fn follow_lifted_stops(desk: &mut DeskMut<'_>, changed: &PositionKey)
 /// Returns whether the cluster is still responsible for a stop.
 /// It is while the stop is open, or has ended and must be placed again.
 fn is_still_lifted(desk: DeskView<'_>, stop: &Order, lifted: &LiftedStop) -> bool {
-    // A later cancel is the decision of a bot or an operator. That of a replacement can still fail with it.
+    // A later cancel is the decision of a bot or an operator.
     if stop.cancels.last() != lifted.cancel.as_ref() {
-        let can_stay = stop.end_at_venue().is_none() && !desk.has_firm_cancel(stop);
-        return can_stay && desk.clock.level >= level::SAFE_DEFAULTS;
+        return false;
     }
     let Some(end) = stop.end_at_venue() else { return true };
 

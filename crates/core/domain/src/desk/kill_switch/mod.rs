@@ -33,7 +33,8 @@ pub(crate) use flatten::{
 };
 pub(crate) use kept_stops::{follow_recovery, judge_kept_stops};
 pub(crate) use lifted_stops::{
-    follow_lifted_stops, forget_lifted_stop, may_be_of_cluster, note_adopted_stops, note_lifted,
+    follow_lifted_stops, forget_lifted_stop, may_be_of_cluster, note_adopted_stops, note_kept_stop,
+    note_lifted,
 };
 pub(crate) use mass_cancel::{
     advance_mass_cancel, begin_mass_cancel, leave_mass_cancels, note_in_mass_cancels,

@@ -116,6 +116,7 @@ fn keep_replaced_order(desk: &mut DeskMut<'_>, replacement: &Order) {
         leg.cancels.retain(|cancel| *cancel != replacement.id.0);
         leg.changed(desk.clock.serial, desk.clock.now);
         put_order(desk, leg);
+        kill_switch::note_kept_stop(desk, id);
     }
 }
 
