@@ -25,6 +25,7 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf, ReadHalf, WriteHalf};
 use tokio::sync::watch;
+use tokio::time::sleep;
 
 use crate::batch::{Executed, RequestBatch};
 use crate::blocking::Ending;
@@ -34,8 +35,8 @@ use crate::codec::decode::{Decoder, ProtocolError};
 use crate::error::Error;
 use crate::group::Group;
 use crate::limits::{
-    FLUSH_BYTES, INPUT_BYTES_MAX, LINGER_BYTES_MAX, READ_BYTES, SUBSCRIBER_BYTES_MAX, UNREAD_BYTES_MAX,
-    UNREAD_BYTES_SOFT,
+    FAILED_PROBE_SILENCE, FLUSH_BYTES, INPUT_BYTES_MAX, LINGER_BYTES_MAX, READ_BYTES, SUBSCRIBER_BYTES_MAX,
+    UNREAD_BYTES_MAX, UNREAD_BYTES_SOFT,
 };
 use crate::metrics::Count;
 use crate::node::Node;
@@ -146,6 +147,7 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
             let must_write = self.due_bytes > 0 || self.output.len() >= FLUSH_BYTES;
             // `draining` stays true, so without this condition its arm would be ready in every iteration.
             let may_stop = !self.input_ended;
+            let is_probe_over = is_idle && self.session.has_failed_probe;
             let transfers = self.priority_of_transfers();
 
             tokio::select! {
@@ -166,6 +168,7 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
                 }
                 _ = draining.wait_for(|draining| *draining), if may_stop => self.stop_reading(),
                 () = client.killed.notified(), if may_stop => self.stop_reading(),
+                () = async { sleep(FAILED_PROBE_SILENCE).await }, if is_probe_over => self.stop_reading(),
                 // These only wake the loop, which handles them at its beginning.
                 () = client.memory.evicted() => {}
                 () = client.mailbox.arrived(), if has_room => {}

@@ -182,6 +182,9 @@ pub const PROOF_INTERVAL: Duration = Duration::from_secs(1);
 /// from the moment of a cut, seconds before the node itself is sure.
 pub const PING_PROOF_AGE_MAX: Duration = Duration::from_millis(250);
 
+/// Silence after a failed `PING` that ends the connection. A probe that asks more goes on before that.
+pub const FAILED_PROBE_SILENCE: Duration = Duration::from_millis(100);
+
 /// Wait of a `PING` during which further ones fail at once. It begins after the time of an election, and ends
 /// when the node knows whether it is cut off.
 pub const PING_PROOF_OVERDUE: Range<Duration> = Duration::from_millis(1500)..Duration::from_secs(4);

@@ -45,6 +45,8 @@ pub(crate) struct Session {
     pub(crate) voice: ReplyMode,
     /// The connection closes after the reply to the current request.
     pub(crate) closing: bool,
+    /// The last request was a `PING` that has failed. The connection closes unless another follows.
+    pub(crate) has_failed_probe: bool,
     /// Requests queued since `MULTI`.
     pub(crate) queue: Option<Queue>,
     pub(crate) watched: Watched,
@@ -114,6 +116,7 @@ impl Session {
             unverified: None,
             voice: ReplyMode::On,
             closing: false,
+            has_failed_probe: false,
             queue: None,
             watched: Watched::default(),
             subscriptions: Arc::default(),
@@ -140,6 +143,8 @@ impl Session {
 
     /// Plans one request. Its changes to the session apply to the requests after it.
     pub(crate) fn plan(&mut self, node: &Node, request: Vec<Bytes>) -> Planned {
+        self.has_failed_probe = false;
+
         let bytes: usize = request.iter().map(Bytes::len).sum();
         // The index of the command in the table, or `None` if it is unknown.
         let place = request.first().and_then(|name| node.commands.find(name));

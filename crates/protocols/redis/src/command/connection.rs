@@ -190,7 +190,7 @@ pub(crate) fn ping(call: &mut Call<'_>) -> Result<Plan, Error> {
     // Load balancers probe with it. Redis answers it with `LOADING` too, while it serves no key.
     if call.node.refuses_keys() || call.node.is_proof_overdue() {
         // HAProxy counts a check as failed only at its timeout, or when the connection ends.
-        call.session.closing |= call.node.has_had_quorum();
+        call.session.has_failed_probe = call.node.has_had_quorum();
         return Err(Error::NoLeader);
     }
 

@@ -30,12 +30,19 @@ fn ping_fails_at_once_while_an_earlier_one_is_overdue() {
     }
 }
 
-#[tokio::test]
-async fn refused_ping_ends_its_connection() {
+#[tokio::test(start_paused = true)]
+async fn refused_ping_ends_its_connection_unless_more_follows() {
+    let refusal = "-LOADING No Raft leader; command not executed\r\n";
     let host = Host::new(Options::default());
     let mut client = host.connect();
     host.model.fail(Some(Failure::OutOfService));
-    ping(&mut client, "-LOADING No Raft leader; command not executed\r\n").await;
+    ping(&mut client, refusal).await;
+
+    client.write_all(b"ECHO a\r\n").await.unwrap();
+    expect(&mut client, "$1\r\na\r\n").await;
+    sleep(limits::FAILED_PROBE_SILENCE * 2).await;
+
+    ping(&mut client, refusal).await;
     expect_end(&mut client).await;
 }
 
