@@ -7,7 +7,7 @@ use tests::node::NodeFile;
 use tests::ports::Ports;
 use tests::{http, resp, suite};
 
-/// A desk of version 0.1.0, in another case than the manual's and with a short number.
+/// A desk in another case than the manual's and with a short number.
 const OLD_DESK: &str = "day_offset_minutes = 0\r\nstrategies = {}\r\n[venues.sim]\r\nkind = \"binance-spot\"\r\n[accounts.main]\r\n\
                         venue = \"sim\"\r\nmode = \"Gateway\"\r\nreconciliation = false\r\ntrust_bot_reports = true\r\n\
                         limits.position_max = \".01\"";

@@ -234,7 +234,7 @@ fn warnings(result: &Value) -> Vec<&Value> {
     rows(&result["checks"]).filter(|check| check["status"] == "warning").map(|check| &check["name"]).collect()
 }
 
-/// Version 0.3.0 took any kind of venue for a direct account. Only `position_mode` makes a futures account.
+/// A direct account can be at any kind of venue. Only `position_mode` makes a futures account.
 #[test]
 fn direct_account_without_mode_stays_spot() {
     suite::parallel(async {
