@@ -39,6 +39,11 @@ impl LogTime {
     }
 
     #[must_use]
+    pub const fn minus_ms(self, ms: u64) -> Self {
+        Self(self.0.saturating_sub(ms.saturating_mul(NS_PER_MS)))
+    }
+
+    #[must_use]
     pub const fn plus_ns(self, ns: u64) -> Self {
         Self(self.0.saturating_add(ns))
     }

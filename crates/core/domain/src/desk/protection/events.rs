@@ -179,7 +179,10 @@ pub(crate) fn on(desk: &mut DeskMut<'_>, event: Event<'_>) {
         Event::ControlsChanged => owed_stops::note_obstacles(desk),
         Event::MassCancelBegun => owed_stops::review_all(desk),
         Event::Recovering => owed_stops::forget_all(desk),
-        Event::Recovered => owed_stops::note_recovered(desk),
+        Event::Recovered => {
+            watches::note_recovered(desk);
+            owed_stops::note_recovered(desk);
+        }
         Event::BotsEnded(leases) => watches::note_ended_bots(desk, leases),
         Event::BotsFailed { leases, silent_ms } => owed_stops::note_failed_bots(desk, leases, silent_ms),
         Event::BotHeldBack(lease) => owed_stops::note_held_back_bot(desk, lease),

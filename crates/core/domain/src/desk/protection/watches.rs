@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use super::stop_habits::{self, requires_stop};
 use super::{Counted, Cover, PositionStops, incidents, lost_stops, position_stops};
 use crate::desk::{DeskMut, DeskView};
+use crate::limits::UNCOVERED_MS_MAX;
 use crate::orders::{Intent, Order, OrderId, Status, StopKind};
 use crate::trading::protection::{EndedStop, StopEnd, Watch};
 use crate::trading::{Configuration, Holder, PositionKey, Total};
@@ -217,6 +218,20 @@ pub(super) fn note_stop_not_moved(desk: &mut DeskMut<'_>, key: &PositionKey) {
         }
     });
     follow_watches(desk, key);
+}
+
+/// Follows the release of a restore's kill switch. A position that lacks its usual stop has been a problem
+/// until now, and stays one: its bot gets no new time to place that stop.
+pub(super) fn note_recovered(desk: &mut DeskMut<'_>) {
+    let long_ago = desk.clock.now.minus_ms(UNCOVERED_MS_MAX);
+
+    for key in Vec::from_iter(desk.trading.protection.stop_habits.keys().cloned()) {
+        if !desk.trading.is_unread_since_recovery(&key.account, &key.symbol)
+            && let Some(watch) = desk.trading.protection.watches.get_mut(&key)
+        {
+            watch.uncovered_since = watch.uncovered_since.map(|since| since.min(long_ago));
+        }
+    }
 }
 
 // The end of a strategy.
