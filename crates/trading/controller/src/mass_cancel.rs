@@ -2,7 +2,7 @@
 //! lost its lease, and the entries after `tenure stop`.
 //!
 //! The leader authorises the first cancel of each order here, a few at a time and in the order of the
-//! [`CancelQueue`]. Repeats are left to [`Controller::repeat_cancels`]. The log has the progress, so the next
+//! [`CancelQueue`]. Repeats are left to [`cancels`](crate::cancels). The log has the progress, so the next
 //! leader goes on from there.
 //!
 //! A stop counts as protective if it fits its position.
