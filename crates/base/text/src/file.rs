@@ -3,6 +3,8 @@
 use std::io::{self, Read};
 use std::path::Path;
 
+use encoding_rs::{Encoding, UTF_8};
+
 use crate::{characters, toml};
 
 /// The byte order mark.
@@ -28,19 +30,13 @@ pub fn read_from(mut input: impl Read) -> io::Result<String> {
     let mut bytes = Vec::new();
     input.read_to_end(&mut bytes)?;
 
-    // Returns `None` for an odd number of bytes, or an unpaired surrogate.
-    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| match bytes.as_chunks() {
-        (pairs, []) => char::decode_utf16(pairs.iter().copied().map(unit)).map(Result::ok).collect(),
-        _ => None,
-    };
-
-    // The byte order mark of UTF-16 shows its endianness. Anything else must be UTF-8.
-    let text = match &bytes[..] {
-        [0xff, 0xfe, rest @ ..] => utf16(rest, u16::from_le_bytes),
-        [0xfe, 0xff, rest @ ..] => utf16(rest, u16::from_be_bytes),
-        bytes => return from_utf8(without_mark(bytes)),
-    };
-    text.ok_or_else(|| invalid("it is not text; save it as UTF-8".to_owned()))
+    match Encoding::for_bom(&bytes) {
+        Some((encoding, mark_bytes)) if encoding != UTF_8 => encoding
+            .decode_without_bom_handling_and_without_replacement(&bytes[mark_bytes..])
+            .map(String::from)
+            .ok_or_else(|| invalid("it is not text; save it as UTF-8".to_owned())),
+        _ => from_utf8(without_mark(&bytes)),
+    }
 }
 
 /// Decodes UTF-8. The error has the place of the first other byte.

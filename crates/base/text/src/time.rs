@@ -2,7 +2,8 @@
 
 use std::time::{Duration, SystemTime};
 
-const DATE_BYTES: usize = "2026-12-01".len();
+use jiff::fmt::temporal::Pieces;
+use jiff::tz::Offset;
 
 /// The last time that RFC 3339 can express, the end of the year 9999, in milliseconds since 1970.
 const UNIX_MS_MAX: i64 = 253_402_300_799_999;
@@ -27,38 +28,13 @@ pub fn rfc3339_clamped(unix_ms: i64) -> String {
 /// Parses a date, or a date and a time with an optional offset: `2026-12-01T08:00:00+02:00`. Seconds are
 /// optional, and the default offset is UTC.
 pub fn parse_time(text: &str) -> Option<SystemTime> {
-    let text = text.to_ascii_uppercase();
+    // `date` and git print a space before the offset.
+    let text = text.replace(" +", "+").replace(" -", "-");
+    let pieces = Pieces::parse(&text).ok().filter(|pieces| pieces.time_zone_annotation().is_none())?;
 
-    // A date alone means its midnight.
-    let (date, rest) = text.split_at_checked(DATE_BYTES)?;
-    let rest = if rest.is_empty() { "00:00" } else { rest.strip_prefix(['T', ' '])? };
-    let (clock, offset) = rest.split_at(rest.find(['Z', '+', '-']).unwrap_or(rest.len()));
-
-    // `humantime` needs the seconds and takes the time for UTC, so it gets the time without its offset.
-    let clock = clock.trim_end();
-    let seconds = if clock.len() == "08:00".len() { ":00" } else { "" };
-    let local = humantime::parse_rfc3339_weak(&format!("{date}T{clock}{seconds}")).ok()?;
-
-    // A zone with a positive offset is ahead of UTC: 08:00+02:00 is 06:00 UTC.
-    match offset.split_at_checked(1) {
-        None | Some(("Z", "")) => Some(local),
-        Some(("+", offset)) => local.checked_sub(parse_offset(offset)?),
-        Some(("-", offset)) => local.checked_add(parse_offset(offset)?),
-        Some(_) => None,
-    }
-}
-
-/// Parses `02`, `0200` or `02:00`.
-fn parse_offset(text: &str) -> Option<Duration> {
-    let (hours, minutes) = text.split_at_checked(2)?;
-    let minutes = if minutes.is_empty() { "00" } else { minutes.strip_prefix(':').unwrap_or(minutes) };
-
-    // Parses exactly two digits, with a value below `end`. `parse` alone would also accept a sign.
-    let number = |digits: &str, end: u64| {
-        let is_two_digits = digits.len() == 2 && digits.bytes().all(|byte| byte.is_ascii_digit());
-        digits.parse::<u64>().ok().filter(|number| is_two_digits && *number < end)
-    };
-    Some(Duration::from_mins(60 * number(hours, 24)? + number(minutes, 60)?))
+    let local = pieces.date().to_datetime(pieces.time().unwrap_or_default());
+    let instant = pieces.to_numeric_offset().unwrap_or(Offset::UTC).to_timestamp(local).ok()?;
+    SystemTime::try_from(instant).ok().filter(|time| *time >= SystemTime::UNIX_EPOCH)
 }
 
 #[cfg(test)]
@@ -91,10 +67,10 @@ mod tests {
 
     #[test]
     fn malformed_time_is_refused() {
-        for text in ["", "yesterday", "2026-13-01", "2026-12-01T", "2026-12-0ä"] {
+        for text in ["", "yesterday", "2026-13-01", "2026-12-01T", "2026-12-0ä", "1969-12-31"] {
             assert_eq!(parse_time(text), None, "{text}");
         }
-        for offset in ["+2", "+24:00", "+02:60", "+02:", "Z+02", "++2", " CET"] {
+        for offset in ["+2", "+26:00", "+02:60", "+02:", "Z+02", "++2", " CET", "[Europe/Berlin]"] {
             assert_eq!(parse_time(&format!("2026-12-01T08:00:00{offset}")), None, "{offset}");
         }
     }

@@ -262,7 +262,7 @@ fn period_of(
 
 /// Parses a date without a time.
 fn date_of(text: &str) -> Option<Day> {
-    let midnight = text::parse_time(text).filter(|_| !text.contains(':'))?;
+    let midnight = text::parse_time(text).filter(|_| !text.contains([' ', 'T', 't']))?;
     Some(Day(text::unix_ms(midnight) / DAY_MS))
 }
 

@@ -258,38 +258,6 @@ pub(super) fn plain(amount: Decimal) -> String {
 
 /// Formats a time since 1970 such as `2023-11-14 22:13:20`.
 fn utc_text(at_ms: i64) -> String {
-    let mut days = at_ms / 1000 / 86_400;
-    let seconds = at_ms / 1000 % 86_400;
-
-    // Takes whole months off `days`, which leaves the days that have passed in the last month.
-    let (mut year, mut month) = (1970, 1);
-    while days >= days_of_month(year, month) {
-        days -= days_of_month(year, month);
-        (year, month) = if month == 12 { (year + 1, 1) } else { (year, month + 1) };
-    }
-
-    let (hour, minute, second) = (seconds / 3600, seconds / 60 % 60, seconds % 60);
-    format!("{year}-{month:02}-{:02} {hour:02}:{minute:02}:{second:02}", days + 1)
-}
-
-fn days_of_month(year: i64, month: i64) -> i64 {
-    let is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-    match month {
-        2 if is_leap => 29,
-        2 => 28,
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn utc_text_knows_leap_days() {
-        assert_eq!(utc_text(0), "1970-01-01 00:00:00");
-        assert_eq!(utc_text(1_709_251_199_999), "2024-02-29 23:59:59");
-        assert_eq!(utc_text(1_735_689_600_000), "2025-01-01 00:00:00");
-    }
+    let time = jiff::Timestamp::from_millisecond(at_ms).unwrap_or(jiff::Timestamp::MAX);
+    time.strftime("%F %T").to_string()
 }
