@@ -11,12 +11,12 @@ use consensus::limits::CLOCK_DIFFERENCE_MAX_MS;
 use domain::limits::TOLERANT_VOTERS_MIN;
 use wire::v1::{self, Problem};
 
+use crate::addresses;
 use crate::disk::Forecast;
 use crate::limits::{LAG_MAX, MEMORY_WARNING_PERCENT};
 use crate::problem::{Code, about, caused_by};
-use crate::survey::{Survey, cluster_id, sender};
+use crate::survey::{Survey, cluster_id, name, sender};
 use crate::view::{is_voter, leader};
-use crate::{addresses, name};
 
 /// Returns the problem of a survey in which no node belongs to a cluster.
 pub(crate) fn without_id(survey: &Survey, view: &v1::Diagnosis) -> Problem {

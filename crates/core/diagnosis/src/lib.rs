@@ -2,8 +2,7 @@
 //! steps.
 //!
 //! [`diagnose`] is a pure function of the nodes' answers. A node collects them from its peers, and serves the
-//! result over gRPC and HTTP. The command line collects them from its endpoints, so it also works with nodes
-//! of older versions.
+//! result over gRPC and HTTP. The command line collects them from its endpoints.
 //!
 //! In reading order: `survey` (the answers), `view` (the nodes and the quorum), `problem` (the codes), and
 //! the problems of the `cluster`, of its members' `addresses`, of `trading`, of [`repetition`], of
@@ -58,9 +57,4 @@ pub fn diagnose(mut survey: Survey, now_ms: i64) -> v1::Diagnosis {
     let mut diagnosis = v1::Diagnosis { problems, ..view };
     verdict::add_cluster_obstacle(&mut diagnosis);
     diagnosis
-}
-
-/// Returns the name of a node.
-fn name(node: &v1::DiagnosedNode) -> &str {
-    node.member.as_ref().map_or("", |member| &member.name)
 }

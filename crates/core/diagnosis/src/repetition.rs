@@ -16,9 +16,8 @@ use crate::limits::{
     CRASH_QUIET_TIME, CRASH_REPEATS_MIN, FAILURE_QUIET_TIME, FAILURE_SPACING_MS, FAILURES_MIN,
     SERIES_LENGTH_MAX, SHORT_OUTAGE_MS_MAX,
 };
-use crate::name;
 use crate::problem::{Code, about};
-use crate::survey::Survey;
+use crate::survey::{Survey, name};
 
 /// Returns those of a node's crashes that still count.
 pub fn recent_crashes(times_ms: &[i64], now_ms: i64) -> Vec<i64> {

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use wire::v1::{self, Problem, Severity};
 
 use crate::limits::{CERTIFICATE_CRITICAL_DAYS, CERTIFICATE_WARNING_DAYS, DAY_MS};
-use crate::name;
 use crate::problem::{Code, about};
+use crate::survey::name;
 
 /// Returns the whole days until a certificate expires; 0 if it has. Times are milliseconds since 1970.
 pub fn days_left(ends_ms: i64, now_ms: i64) -> u64 {

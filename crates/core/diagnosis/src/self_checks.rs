@@ -6,9 +6,8 @@ use std::collections::BTreeSet;
 
 use wire::v1::{self, LatentFaultKind, Problem};
 
-use crate::name;
 use crate::problem::{Code, about};
-use crate::survey::Survey;
+use crate::survey::{Survey, name};
 
 /// Returns the faults in an answer, without the failed connections that a stopped peer explains.
 pub(crate) fn confirmed(survey: &Survey, answer: &v1::StatusResponse) -> Vec<v1::LatentFault> {

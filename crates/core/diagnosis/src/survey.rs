@@ -148,3 +148,8 @@ fn id_of(answer: &v1::StatusResponse) -> u64 {
 pub(crate) fn cluster_id(answer: &v1::StatusResponse) -> &str {
     answer.header.as_ref().map_or("", |header| &header.cluster_id)
 }
+
+/// Returns the name of a node.
+pub(crate) fn name(node: &v1::DiagnosedNode) -> &str {
+    node.member.as_ref().map_or("", |member| &member.name)
+}

@@ -12,8 +12,8 @@ use wire::switch::{Mode, breaker_word, scope_of};
 use wire::v1::{self, BreakerState, Problem};
 
 use crate::limits::{EXCHANGE_CLOCK_DIFFERENCE_MAX_MS, SYMBOLS_NAMED_MAX};
-use crate::name;
 use crate::problem::{Code, about, caused_by};
+use crate::survey::name;
 
 /// Returns all problems of trading, in the order in which the operator sees them.
 pub(crate) fn problems(view: &v1::Diagnosis) -> Vec<Problem> {

@@ -223,6 +223,11 @@ pub(crate) fn from_refusal(refusal: Refusal) -> Status {
     }
 }
 
+/// Returns the refusal of a name that the desk does not have.
+pub(crate) fn unknown_name(kind: &str, name: &dyn std::fmt::Display) -> Status {
+    Reason::UnknownName.status(format!("the desk has no {kind} {name}"))
+}
+
 #[cfg(test)]
 mod tests {
     use domain::orders::reason::LimitScope;

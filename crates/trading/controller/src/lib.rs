@@ -11,7 +11,8 @@
 //!
 //! | modules, in reading order | subject |
 //! |---|---|
-//! | [`controller`], [`account`], [`shared_exchange`] | standby and take-over; one account; one exchange with its clock |
+//! | [`life_cycle`], [`controller`] | standby and take-over; the accounts and the role of this node |
+//! | [`account`], [`shared_exchange`] | one account; one exchange with its clock |
 //! | [`sending`], [`amending`], [`gate`], [`in_flight`] | orders, cancels and amendments, and the last check before the first byte |
 //! | [`cancels`], [`cancel_probe`] | cancels that are repeated, and those in a pause |
 //! | [`mass_cancel`], [`lost_leases`], [`cancel_queue`] | cancels for a kill switch, and after the loss of a lease; their order |
@@ -44,6 +45,7 @@ mod giving_way;
 mod identity;
 mod in_flight;
 mod keys;
+mod life_cycle;
 mod lifted_stops;
 pub mod limits;
 mod lost_leases;

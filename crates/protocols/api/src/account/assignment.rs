@@ -10,10 +10,10 @@ use domain::{AccountId, State, StrategyId};
 use tonic::Status;
 use wire::v1;
 
-use super::{books_of, position, unknown};
+use super::{books_of, position};
 use crate::faults::RequestErrors;
 use crate::order::enums::position_side;
-use crate::refusal::Reason;
+use crate::refusal::{Reason, unknown_name};
 
 pub(super) fn parse(request: &v1::AssignRequest) -> Result<(AccountId, Assignment), Status> {
     let mut faults = RequestErrors::default();
@@ -49,8 +49,8 @@ pub(super) fn preview(
     let Assignment { symbol, position_side, to, selection, .. } = assignment;
     let trading = state.trading();
     let instrument =
-        trading.configuration.instrument_of(account, symbol).ok_or_else(|| unknown("symbol", symbol))?;
-    trading.configuration.strategy(to).ok_or_else(|| unknown("strategy", to))?;
+        trading.configuration.instrument_of(account, symbol).ok_or_else(|| unknown_name("symbol", symbol))?;
+    trading.configuration.strategy(to).ok_or_else(|| unknown_name("strategy", to))?;
     if !trading.configuration.candidates(account, symbol).any(|candidate| candidate == to) {
         return Err(
             Reason::NotPermitted.status(format!("strategy {to} may not trade {symbol} on account {account}"))

@@ -26,7 +26,7 @@ use self::selection::{Search, Selected};
 use crate::call::{has_applied, propose_trading, read_state, reused_request_id};
 use crate::cluster::WallClock;
 use crate::faults::RequestErrors;
-use crate::refusal::{Reason, from_read};
+use crate::refusal::{Reason, from_read, unknown_name};
 use crate::risk::named;
 use crate::write_id::WriteId;
 
@@ -102,7 +102,7 @@ fn followed<'a>(state: &'a State, wanted: Option<&AccountId>) -> Result<Vec<&'a 
         Some(account) if account.is_followed() => Ok(vec![&account.id]),
         Some(_) => Err(Reason::Refused
             .status(format!("account {id} is direct and not watched: set watch = true in the desk file"))),
-        None => Err(unknown("account", id)),
+        None => Err(unknown_name("account", id)),
     }
 }
 
@@ -122,10 +122,6 @@ fn just_changed() -> Status {
 /// Returns the caller's scope, which the check of its permissions has added to the request.
 fn read_scope_of<T>(request: &Request<T>) -> ReadScope {
     request.extensions().get().cloned().unwrap_or(ReadScope::Nothing)
-}
-
-fn unknown(kind: &str, name: &dyn std::fmt::Display) -> Status {
-    Reason::UnknownName.status(format!("the desk has no {kind} {name}"))
 }
 
 pub(crate) fn unknown_finding(id: u64) -> Status {

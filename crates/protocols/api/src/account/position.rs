@@ -12,11 +12,10 @@ use domain::{AccountId, Decimal, OrderKey, State, StrategyId, Symbol};
 use tonic::Status;
 use wire::v1;
 
-use super::unknown;
 use crate::config::futures::margin_type_to_wire;
 use crate::faults::RequestErrors;
 use crate::order::enums::{position_side, position_side_to_wire};
-use crate::refusal::Reason;
+use crate::refusal::{Reason, unknown_name};
 
 pub(super) struct Filter {
     account: Option<AccountId>,
@@ -130,7 +129,7 @@ pub(super) fn check(state: &State, adjustment: &Adjustment) -> Result<(), Status
     }
 
     let configuration = &state.trading().configuration;
-    let settings = configuration.account(account).ok_or_else(|| unknown("account", account))?;
+    let settings = configuration.account(account).ok_or_else(|| unknown_name("account", account))?;
     if !settings.has_position_side(*position_side) {
         let (allowed, mode) =
             if *position_side == PositionSide::Both { ("LONG or SHORT", "is") } else { ("BOTH", "is not") };
@@ -141,10 +140,10 @@ pub(super) fn check(state: &State, adjustment: &Adjustment) -> Result<(), Status
 
     let venue = &settings.venue;
     let Some(id) = to else { return Ok(()) };
-    let strategy = configuration.strategy(id).ok_or_else(|| unknown("strategy", id))?;
+    let strategy = configuration.strategy(id).ok_or_else(|| unknown_name("strategy", id))?;
     configuration
         .instrument(venue, symbol)
-        .ok_or_else(|| unknown("symbol", &format_args!("{symbol} at {venue}")))?;
+        .ok_or_else(|| unknown_name("symbol", &format_args!("{symbol} at {venue}")))?;
     if strategy.accounts.contains(account) && strategy.may_trade(symbol) {
         return Ok(());
     }

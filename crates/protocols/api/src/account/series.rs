@@ -15,10 +15,10 @@ use tokio::task::yield_now;
 use tonic::Status;
 use wire::{peer, v1};
 
-use super::{Accounts, account_filter, unknown};
+use super::{Accounts, account_filter};
 use crate::call::{leader_wall_ms, local_header};
 use crate::limits::SERIES_ASSETS_MAX;
-use crate::refusal::Reason;
+use crate::refusal::{Reason, unknown_name};
 
 impl Accounts {
     pub(super) async fn series_in(
@@ -30,7 +30,7 @@ impl Accounts {
         if let Some(id) = &wanted
             && self.replica.local().trading().configuration.account(id).is_none()
         {
-            return Err(unknown("account", id));
+            return Err(unknown_name("account", id));
         }
         let is_wanted = |sample: &peer::AccountSample| {
             let Ok(id) = sample.account.parse::<AccountId>() else { return false };

@@ -11,38 +11,48 @@ use petgraph::graph::DiGraph;
 
 use super::source::{Segments, Source};
 use super::uses::{self, Uses};
-use crate::run::crate_directory;
 
-/// Maximum number of files in one cycle of a crate. They may only fall.
+/// Maximum number of files in a cycle of calls.
+const CALLING_FILES_MAX: usize = 8;
+
+/// Limits of one crate.
+#[derive(Clone, Copy)]
 struct Limits {
-    name: &'static str,
-    imports_max: usize,
     calls_max: usize,
+    imports_max: usize,
+    /// Whether a cycle of calls must stay within one part.
+    has_parts: bool,
 }
 
-const LIMITS: [Limits; 2] = [
-    Limits { name: "consensus", imports_max: 3, calls_max: 8 },
-    Limits { name: "domain", imports_max: 7, calls_max: 8 },
-];
+impl Limits {
+    /// Outside the core the files of a module share its types, so their imports have no limit.
+    fn of(sources: &str) -> Self {
+        let (imports_max, has_parts) = match sources {
+            "crates/core/consensus/src" => (3, true),
+            "crates/core/domain/src" => (7, true),
+            _ => (usize::MAX, false),
+        };
+        Self { calls_max: CALLING_FILES_MAX, imports_max, has_parts }
+    }
+}
 
 /// Returns the cycles that exceed their limit, or that join two parts of a crate.
 pub(crate) fn too_large() -> Result<Vec<String>> {
     let mut all = Vec::new();
-    for limits in LIMITS {
-        let directory = format!("{}/src", crate_directory(limits.name)?);
-        let found = findings(&Source::read(&directory)?, &limits);
+    for directory in super::product_sources()? {
+        let found = findings(&Source::read(&directory)?, Limits::of(&directory));
         all.extend(found.into_iter().map(|finding| format!("{directory}: {finding}")));
     }
     Ok(all)
 }
 
-fn findings(source: &Source, Limits { imports_max, calls_max, .. }: &Limits) -> Vec<String> {
+fn findings(source: &Source, Limits { calls_max, imports_max, has_parts }: Limits) -> Vec<String> {
     let uses = uses::all(source);
     let listed =
         |cycle: &[&Segments]| Vec::from_iter(cycle.iter().map(|module| module.join("::"))).join(", ");
 
     let mut findings = Vec::new();
-    for cycle in cycles(&uses, |uses| &uses.imported).iter().filter(|cycle| cycle.len() > *imports_max) {
+    for cycle in cycles(&uses, |uses| &uses.imported).iter().filter(|cycle| cycle.len() > imports_max) {
         findings.push(format!(
             "{} files import each other, at most {imports_max} may: {}",
             cycle.len(),
@@ -51,13 +61,13 @@ fn findings(source: &Source, Limits { imports_max, calls_max, .. }: &Limits) -> 
     }
 
     for cycle in cycles(&uses, |uses| &uses.called) {
-        if cycle.len() > *calls_max {
+        if cycle.len() > calls_max {
             findings.push(format!(
                 "{} files call each other, at most {calls_max} may: {}",
                 cycle.len(),
                 listed(&cycle)
             ));
-        } else if cycle.iter().any(|module| part_of(module) != part_of(cycle[0])) {
+        } else if has_parts && cycle.iter().any(|module| part_of(module) != part_of(cycle[0])) {
             findings.push(format!("files of different parts call each other: {}", listed(&cycle)));
         }
     }
@@ -97,7 +107,7 @@ mod tests {
 
     /// Returns the findings in a crate whose cycles may have so many files.
     fn found(files_max: usize, files: &[(&str, &str)]) -> Vec<String> {
-        findings(&Source::of(files), &Limits { name: "", imports_max: files_max, calls_max: files_max })
+        findings(&Source::of(files), Limits { calls_max: files_max, imports_max: files_max, has_parts: true })
     }
 
     #[test]

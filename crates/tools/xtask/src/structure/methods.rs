@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use anyhow::Result;
 
 use super::source::Source;
-use crate::run::{crate_directories, root};
 
 /// `State` only dispatches, deduplicates and keeps time. A new rule belongs to one of its parts.
 const STATE_METHODS_MAX: usize = 80;
@@ -15,12 +14,9 @@ const METHODS_MAX: usize = 120;
 /// Returns the types that exceed their limit.
 pub(crate) fn too_many() -> Result<Vec<String>> {
     let mut all = Vec::new();
-    for directory in crate_directories()? {
-        let directory = directory.strip_prefix(root())?.join("src").display().to_string();
-        if !directory.starts_with("crates/testing/") && !directory.starts_with("crates/tools/") {
-            let found = findings(&Source::read(&directory)?);
-            all.extend(found.into_iter().map(|finding| format!("{directory}: {finding}")));
-        }
+    for directory in super::product_sources()? {
+        let found = findings(&Source::read(&directory)?);
+        all.extend(found.into_iter().map(|finding| format!("{directory}: {finding}")));
     }
     Ok(all)
 }

@@ -4,7 +4,8 @@ use cli_common::failure::Failure;
 use wire::v1::probe_request::Probe;
 use wire::v1::{self, PlainProbe};
 
-use super::{Trial, Verdict, deviation};
+use super::answers::deviation;
+use super::{Trial, Verdict};
 
 impl Trial {
     /// Finds out which forms of the stream's URL have delivered the events of the drill's orders.

@@ -15,8 +15,9 @@ use wire::v1::{self, OrderStatus};
 use super::super::limits::CLUSTER_CANCELS_WITHIN;
 use super::super::lock::Lock;
 use super::super::steps::{Steps, failed};
+use super::Trial;
+use super::answers::is_closed;
 use super::witness::{Queries, ids};
-use super::{Trial, is_closed};
 use crate::command::check_result::Level;
 
 impl Trial {

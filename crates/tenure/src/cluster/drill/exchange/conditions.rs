@@ -15,11 +15,12 @@ use wire::v1::{self, OrderStatus, OrderType, ProbeResult, Side, TimeInForce};
 
 use super::super::limits::{EVENTS_WITHIN, POLL_INTERVAL};
 use super::super::steps::failed;
+use super::answers::{deviation, is_closed};
 use super::orders::expect;
 use super::trader::{describe, require};
 use super::trades::nothing_traded;
 use super::witness::ids;
-use super::{Trial, Verdict, deviation, is_closed};
+use super::{Trial, Verdict};
 
 /// Time until the expiry of an order with a date. Binance wants more than ten minutes, and this machine's
 /// clock can be wrong.

@@ -10,10 +10,11 @@
 //!   position that is left.
 //!
 //! In reading order: `plan` (strategy and rules), `prices`, `trader` (orders through the cluster), `witness`
-//! (questions to the exchange); the checks in `orders`, `hand_over`, `trades`, `stops`, `conditions`,
-//! `positions` and `account`; then `cleanup` and `report`.
+//! (questions to the exchange), `answers`; the checks in `orders`, `hand_over`, `trades`, `stops`,
+//! `conditions`, `positions` and `account`; then `cleanup` and `report`.
 
 mod account;
+mod answers;
 mod cleanup;
 mod conditions;
 mod hand_over;
@@ -39,6 +40,7 @@ use serde::Serialize;
 use tenure_client::Client;
 use wire::v1::{self, OrderStatus};
 
+use self::answers::number;
 use self::hand_over::HandOver;
 use self::plan::Plan;
 use self::prices::Prices;
@@ -333,24 +335,4 @@ fn was_reached(order: &v1::Order) -> bool {
         order.time_in_force() == v1::TimeInForce::Ioc || order.r#type() == v1::OrderType::Market;
     let may_expire = order.close_position || order.expires_with_position;
     !is_immediate && (has_traded || (order.status() == OrderStatus::Expired && !may_expire))
-}
-
-/// Returns the failure of a check in which the exchange has not behaved as Tenure assumes.
-fn deviation(message: impl Into<String>) -> Failure {
-    failed(message, "do not go live before this is explained; send us the report")
-}
-
-/// Parses a decimal that a node has written. An empty one is 0.
-fn number(text: &str) -> Decimal {
-    text.parse().unwrap_or_default()
-}
-
-/// Returns a status as `tenure order get` prints it.
-fn status_name(status: OrderStatus) -> &'static str {
-    status.as_str_name().trim_start_matches("ORDER_STATUS_")
-}
-
-fn is_closed(status: OrderStatus) -> bool {
-    use OrderStatus::{Canceled, Denied, Expired, Filled, NeverPlaced, Rejected};
-    matches!(status, Denied | Filled | Canceled | Expired | Rejected | NeverPlaced)
 }

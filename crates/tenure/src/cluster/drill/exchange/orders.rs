@@ -9,9 +9,10 @@ use wire::v1::probe_request::Probe;
 use wire::v1::{self, OrderStatus, OrderType, PlainProbe, ProbeResult, Side, TimeInForce};
 
 use super::super::steps::failed;
+use super::answers::{deviation, number, status_name};
 use super::trader::require;
 use super::witness::{ids, shown_id};
-use super::{Trial, Verdict, deviation, number, status_name};
+use super::{Trial, Verdict};
 
 impl Trial {
     /// An order that the exchange accepts is open under an id of the exchange.

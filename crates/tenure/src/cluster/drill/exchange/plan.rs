@@ -8,10 +8,11 @@ use wire::v1;
 
 use super::super::limits::{DISTANCE_BPS_MAX, LEASE_TTL};
 use super::super::lock::holder;
+use super::Exchange;
+use super::answers::number;
 use super::prices::Rules;
 use super::trader::Trader;
 use super::witness::Witness;
-use super::{Exchange, number};
 
 pub struct Plan {
     /// The symbol as the desk has it.

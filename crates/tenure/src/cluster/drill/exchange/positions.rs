@@ -10,9 +10,10 @@ use wire::v1::{self, OrderStatus, OrderType, PlainProbe, Side, TimeInForce};
 
 use super::super::limits::CHECK_ATTEMPTS_MAX;
 use super::super::steps::failed;
+use super::answers::{deviation, number};
 use super::trader::describe;
 use super::trades::nothing_traded;
-use super::{Trial, Verdict, deviation, number};
+use super::{Trial, Verdict};
 
 impl Trial {
     /// The exchange takes no reducing order without a position. Such orders pass the limits of the desk only

@@ -7,7 +7,7 @@ use wire::v1;
 
 use super::super::limits::{NOTIONAL_MARGIN_BPS, TRIGGER_DISTANCE_BPS};
 use super::super::steps::failed;
-use super::number;
+use super::answers::number;
 
 /// The number of different distances. Successive orders take them in turn, so that the desk sees no
 /// duplicates.

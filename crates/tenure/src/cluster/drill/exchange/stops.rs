@@ -15,11 +15,12 @@ use wire::v1::{self, OrderStatus, OrderType, PlainProbe, ProbeResult, Side, Time
 
 use super::super::limits::{CHECK_ATTEMPTS_MAX, COUNTDOWN, POLL_INTERVAL, TRIGGER_WITHIN};
 use super::super::steps::{failed, millis};
+use super::answers::{deviation, is_closed};
 use super::orders::expect;
 use super::prices::Prices;
 use super::trader::require;
 use super::witness::ids;
-use super::{Trial, Verdict, deviation, is_closed};
+use super::{Trial, Verdict};
 
 impl Trial {
     /// A stop is found and canceled like an order. After a lost answer only its client order id finds it.

@@ -13,8 +13,8 @@ use wire::v1::{self, OrderStatus, OrderType, Side, TimeInForce};
 
 use super::super::limits::{POLL_INTERVAL, PRICE_WITHIN, RESOLVED_WITHIN, RETRY_PAUSE};
 use super::super::steps::failed;
+use super::answers::{deviation, is_closed, status_name};
 use super::witness::shown_id;
-use super::{deviation, is_closed, status_name};
 
 /// The algorithm and the trader of each order.
 const NAME: &str = "tenure-drill";

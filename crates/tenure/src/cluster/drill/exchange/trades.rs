@@ -17,9 +17,10 @@ use wire::v1::{self, PlainProbe, Side, TimeInForce};
 
 use super::super::limits::{AMOUNT_PLACES, CHECK_ATTEMPTS_MAX, EVENTS_WITHIN, POLL_INTERVAL};
 use super::super::steps::failed;
+use super::answers::{deviation, number, status_name};
 use super::prices::round_down;
 use super::witness::{Queries, shown_id};
-use super::{Trial, Verdict, deviation, number, status_name};
+use super::{Trial, Verdict};
 
 /// The exchange's balance less the log's, by asset.
 type Differences = BTreeMap<String, Decimal>;

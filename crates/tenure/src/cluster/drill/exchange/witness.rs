@@ -24,7 +24,8 @@ use super::super::limits::{
 };
 use super::super::steps::{failed, failure_of, spoken};
 use super::super::venues;
-use super::{Exchange, Verdict, deviation, status_name};
+use super::answers::{deviation, status_name};
+use super::{Exchange, Verdict};
 use crate::cluster::status::diagnose;
 
 pub struct Witness {

@@ -17,8 +17,8 @@ use planted::Bug;
 use venue::{ReadError, WalletEntry};
 
 use super::Verifier;
-use super::doubt_about_lost;
 use super::schedule::Pass;
+use super::steps::doubt_about_lost;
 use crate::limits::{WALLET_ENTRY_DELAY_MS_MAX, WALLET_HISTORY_AGE_MAX};
 use crate::reconciler::local_error;
 use crate::reconciler::wallet::{explain_by, pair, transfer_of, with_distinct_times};
