@@ -5,18 +5,17 @@
 # libraries under test.
 #
 # Clippy compiles all programs, so that CI needs no second pass over the workspace and its dependencies. A library is linted as
-# part of the program with its unit tests.
+# part of the program with its unit tests. `rust-toolchain.toml` installs it.
 case "$*" in
 *" --out-dir "*/debug/*) ;;
 *) exec "$@" ;;
 esac
 
-clippy=$(command -v clippy-driver)
 previous=
 for argument; do
     case "$previous $argument" in
-    *" --test") exec ${clippy:+"$clippy"} "$@" -C opt-level=0 ;;
-    "--crate-type bin") exec ${clippy:+"$clippy"} "$@" ;;
+    *" --test") exec clippy-driver "$@" -C opt-level=0 ;;
+    "--crate-type bin") exec clippy-driver "$@" ;;
     esac
     previous=$argument
 done
