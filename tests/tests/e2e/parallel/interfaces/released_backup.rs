@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use serde::{Deserialize, Serialize};
@@ -78,6 +79,18 @@ fn released_desks_are_restored_whole() {
     });
 }
 
+/// No digest guards the log between the last restore point and such a time.
+#[test]
+fn released_desks_are_restored_between_two_points() {
+    suite::parallel(async {
+        for fixture in fs::read_dir(directory())? {
+            let fixture = fixture?.path();
+            check_earlier_restore(&fixture).await.with_context(|| fixture.display().to_string())?;
+        }
+        Ok(())
+    });
+}
+
 /// Returns the directory of all fixtures.
 pub(crate) fn directory() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/desks")
@@ -90,9 +103,7 @@ async fn check_restore(fixture: &Path) -> Result<()> {
     formats::forget_retired_keys(&mut expected.desk);
 
     let parent = tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?;
-    let backup = parent.path().join("backup");
-    tar::Archive::new(zstd::Decoder::new(File::open(fixture.join(ARCHIVE))?)?).unpack(&backup)?;
-    let backup = backup.to_string_lossy();
+    let backup = unpack(fixture, parent.path())?;
 
     let ports = Ports::claim()?;
     let node = NodeFile::new(1, parent.path().join("node1"), ports.base + 101).start().await?;
@@ -110,4 +121,47 @@ async fn check_restore(fixture: &Path) -> Result<()> {
     drop(node);
     suite::keep_on_failure(parent);
     Ok(())
+}
+
+/// Restores a fixture to a second before its last booking, an assignment that follows a long verification.
+/// The journals must have exactly the rows that were booked by then.
+async fn check_earlier_restore(fixture: &Path) -> Result<()> {
+    let Books { journals, .. } = serde_json::from_slice(&fs::read(fixture.join(EXPECTED))?)?;
+    let rows_of = |journal: &Value| journal.as_array().cloned().unwrap_or_default();
+    let booked_at = |row: &Value| humantime::parse_rfc3339(row["booked_at"].as_str()?).ok();
+    let last = journals.values().flat_map(rows_of).filter_map(|row| booked_at(&row)).max();
+    let target = last.context("no row has a time")? - Duration::from_secs(1);
+
+    let parent = tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?;
+    let backup = unpack(fixture, parent.path())?;
+    let ports = Ports::claim()?;
+    let node = NodeFile::new(1, parent.path().join("node1"), ports.base + 101).start().await?;
+    let cli = Cli::of_files([&node.file]);
+
+    let time = humantime::format_rfc3339_millis(target).to_string();
+    cli.json(&["backup", "restore", &backup, "--to-time", &time, "--reason", "test", "--yes"]).await?;
+    formats::active(&cli).await?;
+
+    let found = Books::read(&cli, &Vec::from_iter(journals.keys().map(String::as_str))).await?;
+    for (account, journal) in &journals {
+        let mut expected = rows_of(journal);
+        expected.retain(|row| booked_at(row) <= Some(target));
+        let rows = rows_of(&found.journals[account]);
+
+        ensure!(rows.len() == expected.len(), "{account} has {} rows, not {}", rows.len(), expected.len());
+        if let Some(difference) = formats::first_missing(&rows.into(), &expected.into()) {
+            bail!("{account}: {difference}");
+        }
+    }
+
+    drop(node);
+    suite::keep_on_failure(parent);
+    Ok(())
+}
+
+/// Unpacks the backup of a fixture below `parent`, and returns its directory.
+fn unpack(fixture: &Path, parent: &Path) -> Result<String> {
+    let backup = parent.join("backup");
+    tar::Archive::new(zstd::Decoder::new(File::open(fixture.join(ARCHIVE))?)?).unpack(&backup)?;
+    Ok(backup.to_string_lossy().into_owned())
 }
