@@ -9,6 +9,24 @@
 //! To *take over* an account is to reconcile it for the first time in a term, or with a new key. It sends no
 //! order before that.
 
+use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Weak};
+
+use consensus::environment::Spawn;
+use consensus::{Authorized, ExchangeTime, Replica};
+use domain::AccountId;
+use domain::trading::account::AccountMode;
+use domain::trading::command::TradingAction;
+use domain::trading::venue::Market;
+use domain::trading::{BlockCause, TradingBlock};
+use futures_util::future::{join, join3, join4};
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
+use tokio::sync::{mpsc, watch};
+use tokio::time::sleep;
+use venue::Exchange;
+
 use crate::account::{AccountHandle, missing_key};
 use crate::cancels::CancelRepeater;
 use crate::controller::{Account, Accounts, Controller, Handles, Inner, Observer, Step};
@@ -21,22 +39,6 @@ use crate::limits::ROUND_PAUSE;
 use crate::mass_cancel::{MassCanceler, StageRecorder};
 use crate::rules::Rules;
 use crate::shared_exchange::SharedExchange;
-use consensus::environment::Spawn;
-use consensus::{Authorized, ExchangeTime, Replica};
-use domain::AccountId;
-use domain::trading::account::AccountMode;
-use domain::trading::command::TradingAction;
-use domain::trading::venue::Market;
-use domain::trading::{BlockCause, TradingBlock};
-use futures_util::future::{join, join3, join4};
-use futures_util::stream::FuturesUnordered;
-use futures_util::{FutureExt, StreamExt};
-use std::collections::BTreeSet;
-use std::sync::atomic::Ordering;
-use std::sync::{Arc, Weak};
-use tokio::sync::{mpsc, watch};
-use tokio::time::sleep;
-use venue::Exchange;
 
 impl Controller {
     /// Takes over the sending of orders from `replica`. Must be called once for each replica. Orders are sent

@@ -1,5 +1,15 @@
 //! The calls of the service. Each parses its request, and most leave the rest to a module of their own.
 
+use domain::orders::command::{OrderAction, OrderAnswer};
+use domain::orders::intent::Intent;
+use domain::orders::order::Sender;
+use domain::orders::reason::{Field, Reason as OrderReason};
+use domain::{Action, Answer, Outcome};
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::{Request, Response, Status};
+use wire::Method;
+use wire::v1::{self, order_service_server::OrderService};
+
 use super::{Orders, action, answers, check_count, request, result};
 use crate::call::{header, propose, reused_request_id};
 use crate::faults::RequestErrors;
@@ -10,15 +20,6 @@ use crate::order::request::OrderRef;
 use crate::order::view::{Grant, View, granted};
 use crate::refusal::Reason;
 use crate::write_id::WriteId;
-use domain::orders::command::{OrderAction, OrderAnswer};
-use domain::orders::intent::Intent;
-use domain::orders::order::Sender;
-use domain::orders::reason::{Field, Reason as OrderReason};
-use domain::{Action, Answer, Outcome};
-use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Request, Response, Status};
-use wire::Method;
-use wire::v1::{self, order_service_server::OrderService};
 
 /// The reply to a submitted order.
 struct Submitted {

@@ -1,20 +1,22 @@
 //! The steps that all passes share: the wait for room in the rate limit, the read of the journal, and the
 //! record of the result.
 
-use super::Verifier;
-use super::schedule::Pass;
-use crate::budget::{Priority, Reservation};
-use crate::limits::{ROUND_PAUSE, VERIFICATION_LOAD_PERCENT};
-use crate::reconciler::{Reconciler, local_error};
+use std::collections::BTreeSet;
+
 use consensus::archive::JournalExtent;
 use domain::trading::command::TradingAction;
 use domain::trading::journal::comparison::Period;
 use domain::trading::journal::progress::{Doubt, Progress};
 use domain::trading::journal::{JournalAction, List, Movement, Verified};
 use domain::{Serial, State};
-use std::collections::BTreeSet;
 use tokio::time::{Instant, sleep};
 use venue::{ReadError, ReadKind};
+
+use super::Verifier;
+use super::schedule::Pass;
+use crate::budget::{Priority, Reservation};
+use crate::limits::{ROUND_PAUSE, VERIFICATION_LOAD_PERCENT};
+use crate::reconciler::{Reconciler, local_error};
 
 /// The entries of a list around a period, at one moment of the state.
 pub(super) struct Journaled {
