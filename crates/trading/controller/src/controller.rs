@@ -9,7 +9,6 @@ use consensus::environment::Spawn;
 use domain::orders::order::TermAndTime;
 use domain::trading::account::AccountMode;
 use domain::{AccountId, Audit, VenueId};
-use futures_util::{FutureExt, StreamExt};
 use observe::Distribution;
 use tokio::sync::watch;
 use tokio::time::timeout;

@@ -25,7 +25,6 @@ use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt, StreamExt};
 use tokio::sync::{mpsc, watch};
 use tokio::time::sleep;
-use venue::Exchange;
 
 use crate::account::{AccountHandle, missing_key};
 use crate::cancels::CancelRepeater;

@@ -16,7 +16,7 @@ use domain::orders::tombstone::StrategyKey;
 use domain::trading::account::AccountMode;
 use domain::{AccountId, Action, Answer, Outcome, State, WallClockOffset};
 use tonic::Status;
-use wire::v1::{self, order_service_server::OrderService};
+use wire::v1;
 
 use crate::call::{has_applied, read_state, reused_request_id};
 use crate::cluster::WallClock;
