@@ -37,8 +37,9 @@ pub fn record(name: &str, figure: &Value) -> Result<()> {
 pub fn target() -> Result<PathBuf> {
     let program = std::env::current_exe()?;
 
-    // Cargo marks its build directory with this file.
-    let target = program.ancestors().find(|directory| directory.join("CACHEDIR.TAG").exists());
+    // Cargo writes the first file only if it has made the directory itself.
+    let marks = ["CACHEDIR.TAG", ".rustc_info.json"];
+    let target = program.ancestors().find(|directory| marks.iter().any(|mark| directory.join(mark).exists()));
     Ok(target.context("the test program is not in a build directory")?.to_owned())
 }
 
