@@ -2,9 +2,13 @@
 
 use std::path::Path;
 
-/// Returns the text as one word of a POSIX shell.
+/// Returns the text as one word of a POSIX shell. The crate `shlex` would also quote every `--flag=value`.
 pub fn quote(text: &str) -> String {
-    shlex::Quoter::new().allow_nul(true).quote(text).expect("only NUL is ever refused").into_owned()
+    let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "._-/=:@,+".contains(letter);
+    if !text.is_empty() && text.chars().all(is_plain) {
+        return text.to_owned();
+    }
+    format!("'{}'", text.replace('\'', r"'\''"))
 }
 
 /// Returns a path as one word that no program takes for a flag, and `scp` not for a host.
@@ -21,7 +25,7 @@ mod tests {
     #[test]
     fn odd_words_are_quoted() {
         assert_eq!(quote("desk/node1"), "desk/node1");
-        assert_eq!(quote("my $desk"), "'my $desk'");
+        assert_eq!(quote("ann's $desk"), r"'ann'\''s $desk'");
         assert_eq!(quote(""), "''");
         assert_eq!(path(Path::new("a:b/node1")), "./a:b/node1");
     }
