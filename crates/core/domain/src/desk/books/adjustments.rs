@@ -86,6 +86,9 @@ fn move_quantity(
     for position in source.iter().chain(&target) {
         order_store::follow_position(desk, position);
     }
+    if let Some(source) = &source {
+        protection::on(desk, Event::Assigned(source));
+    }
     Ok(TradingAnswer::Switched(SwitchResult::Changed))
 }
 

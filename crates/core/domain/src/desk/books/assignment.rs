@@ -70,6 +70,7 @@ pub(super) fn assign(
     for position in [&source, &target] {
         order_store::follow_position(desk, position);
     }
+    protection::on(desk, Event::Assigned(&source));
     Ok(TradingAnswer::Switched(SwitchResult::Changed))
 }
 

@@ -92,6 +92,8 @@ pub(crate) enum Event<'a> {
         position: &'a PositionKey,
         is_assignment: bool,
     },
+    /// An operator has given trades of this unassigned position to a strategy, or to the holdings.
+    Assigned(&'a PositionKey),
     /// The desk has changed, and this was its configuration before.
     Reconfigured(&'a Configuration),
     /// The feature level has reached [`level::PROTECTION`](crate::level::PROTECTION).
@@ -192,6 +194,7 @@ pub(crate) fn on(desk: &mut DeskMut<'_>, event: Event<'_>) {
                 watches::note_lowered(desk, position);
             }
         }
+        Event::Assigned(source) => owed_stops::note_assigned(desk, source),
         Event::Reconfigured(before) => {
             let moved = owed_stops::moved_before_their_stop(desk.view());
             watches::follow_all_watches(desk);

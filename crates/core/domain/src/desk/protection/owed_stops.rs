@@ -13,9 +13,10 @@ use crate::limits::{ORDERS_BEFORE_LATE_ENTRY_MAX, STAND_IN_WAIT_MS, UNCOVERED_MS
 use crate::orders::order::Sender;
 use crate::orders::table::Row;
 use crate::orders::{Intent, Order, OrderId, Reason, Side, Status, StopKind};
+use crate::trading::flatten::LiftedStop;
 use crate::trading::protection::{OwedStop, StopEnd, StopTerms};
 use crate::trading::strategy::Strategy;
-use crate::trading::{CheckContext, Market, Overlap, PositionKey, Total};
+use crate::trading::{CheckContext, Holder, Market, Overlap, PositionKey, Total};
 use crate::{Key, LeaseName, LogTime, TraderId, level};
 
 // The beginning of a debt.
@@ -196,6 +197,22 @@ pub(super) fn note_held_back_bot(desk: &mut DeskMut<'_>, lease: &LeaseName) {
     for key in positions_expecting_stop(desk.view()) {
         if desk.view().is_traded_under(&key, lease) {
             owe(desk, &key, None);
+        }
+    }
+}
+
+/// Follows the assignment of trades by hand. A stop that the cluster has placed until then leaves out the
+/// coins in doubt, which can turn out to be there after all.
+pub(super) fn note_assigned(desk: &mut DeskMut<'_>, source: &PositionKey) {
+    if source.holder != Holder::ByHand || !desk.trading.keeps_doubts(source, desk.clock.level) {
+        return;
+    }
+
+    for (id, LiftedStop { position, .. }) in desk.trading.switches.lifted_stops.clone() {
+        let own = desk.orders.get(id).filter(|stop| stop.is_closing && stop.is_stop_loss());
+        let terms = own.and_then(|stop| stop.intent()).map(StopTerms::of);
+        if terms.is_some() && position.held_by(Holder::ByHand) == *source {
+            owe(desk, &position, terms);
         }
     }
 }
