@@ -35,3 +35,13 @@ fn risk_checker_gives_pinned_results() {
 fn simulation_gives_pinned_results() {
     assert!(replay("simulation").is_superset(&[6, 7, 8].into()));
 }
+
+/// These recordings were pinned at a level below their own, where they reach the other arm of a branch.
+#[test]
+fn lowered_logs_give_pinned_results() {
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/fixtures/logs/0.6.0/lowered.zst");
+
+    let logs = pinned_logs::read(&file).expect("the file is intact");
+    let levels = logs.iter().map(|log| log.replay().unwrap_or_else(|error| panic!("{error:#}")).level().0);
+    assert_eq!(BTreeSet::from_iter(levels), [5, 7, 8].into());
+}
