@@ -90,8 +90,11 @@ fn breaker_opens_and_closes_by_itself() {
 
         // The history has the newest change first.
         let turns = trader.cli.json(&["breaker", "history", "sim"]).await?;
-        let turns: Vec<&str> =
+        let mut turns: Vec<&str> =
             turns.as_array().context("a list")?.iter().filter_map(|turn| turn["action"].as_str()).collect();
+
+        // The ban holds for the address of all nodes, so a follower's probe can meet and report it too.
+        turns.dedup_by(|turn, before| turn == before && *turn == "breaker banned");
         let expected =
             ["closed", "half_open", "banned", "reset", "open"].map(|turn| format!("breaker {turn}"));
         ensure!(turns == expected, "{turns:?}");
