@@ -14,7 +14,7 @@ use planted::branches::trial;
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../..");
 
 /// The number of branches that no log holds. Lower it with each log that you add.
-const UNHELD_MAX: usize = 52;
+const UNHELD_MAX: usize = 46;
 
 fn files_below(directory: &Path) -> Vec<PathBuf> {
     let paths = directory.read_dir().expect("it exists").map(|entry| entry.expect("it is readable").path());
