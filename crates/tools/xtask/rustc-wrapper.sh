@@ -5,7 +5,7 @@
 # libraries under test.
 #
 # Clippy compiles all programs, so that CI needs no second pass over the workspace and its dependencies. A library is linted as
-# part of the program with its unit tests. `rust-toolchain.toml` installs it.
+# part of the program with its unit tests. So the tests and the checks need clippy, but `cargo run` does not.
 case "$*" in
 *" --out-dir "*/debug/*) ;;
 *) exec "$@" ;;
@@ -15,7 +15,7 @@ previous=
 for argument; do
     case "$previous $argument" in
     *" --test") exec clippy-driver "$@" -C opt-level=0 ;;
-    "--crate-type bin") exec clippy-driver "$@" ;;
+    "--crate-type bin") command -v clippy-driver >/dev/null && exec clippy-driver "$@" ;;
     esac
     previous=$argument
 done
