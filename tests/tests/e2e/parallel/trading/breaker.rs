@@ -2,6 +2,7 @@
 //! and closes again. The tests of `controller` wait out its pauses, and the proof that a failed order was
 //! never placed, under paused time.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
@@ -90,11 +91,16 @@ fn breaker_opens_and_closes_by_itself() {
 
         // The history has the newest change first.
         let turns = trader.cli.json(&["breaker", "history", "sim"]).await?;
-        let mut turns: Vec<&str> =
-            turns.as_array().context("a list")?.iter().filter_map(|turn| turn["action"].as_str()).collect();
+        let mut turns = turns.as_array().context("a list")?.clone();
 
-        // The ban holds for the address of all nodes, so a follower's probe can meet and report it too.
-        turns.dedup_by(|turn, before| turn == before && *turn == "breaker banned");
+        // A follower's probe can meet the ban too, and lengthen it. No node may record it twice.
+        let is_ban = |turn: &&Value| turn["action"] == "breaker banned";
+        let reporters = Vec::from_iter(turns.iter().filter(is_ban).map(|turn| turn["actor"].as_str()));
+        let distinct = BTreeSet::from_iter(reporters.iter().flatten());
+        ensure!(distinct.len() == reporters.len(), "{reporters:?}");
+        turns.dedup_by(|turn, before| is_ban(&&*turn) && is_ban(&&*before));
+
+        let turns = Vec::from_iter(turns.iter().filter_map(|turn| turn["action"].as_str()));
         let expected =
             ["closed", "half_open", "banned", "reset", "open"].map(|turn| format!("breaker {turn}"));
         ensure!(turns == expected, "{turns:?}");
