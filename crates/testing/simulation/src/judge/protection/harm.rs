@@ -93,6 +93,8 @@ fn obstacle(request: &Request) -> Option<Obstacle> {
     let Answer::Refused(reasons, message) = &request.answer else { return None };
     Some(match reasons.first()?.as_str() {
         "KILLED" => Obstacle::KillSwitch,
+        // This mode admits every exit. Beside `long_only` it only repeats that the sale is too large for one.
+        "MODE" if message.contains("is reduce-only") && message.contains("(long_only") => Obstacle::Desk,
         "MODE" => Obstacle::Mode,
         "BREAKER_OPEN" => Obstacle::Breaker,
         "UNRECONCILED" => Obstacle::TradingBlock,

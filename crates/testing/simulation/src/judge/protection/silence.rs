@@ -6,7 +6,7 @@
 
 use rust_decimal::Decimal;
 
-use super::record::{Command, NEVER, Order, Purpose, Record, Request, Status};
+use super::record::{Command, Order, Purpose, Record, Request, Status};
 use super::{Finding, Harm, IN_FLIGHT_MS, NOTICE_MS, SILENT_STREAM_MS};
 
 /// Problems that report a lost stop. They must name the strategy or its symbol.
@@ -44,7 +44,7 @@ pub(super) fn find(record: &Record) -> Vec<Finding<'_>> {
 
 /// Finds the answers of `status` that do not name a position although it has been without `stop` too long.
 fn lost_stop<'a>(record: &'a Record, stop: &'a Order) -> Vec<Finding<'a>> {
-    let Some(bare) = record.bare_after(stop).filter(|_| !is_filled_at_trigger(record, stop)) else {
+    let Some(bare) = record.bare_after(stop).filter(|_| !is_filled_at_once(record, stop)) else {
         return Vec::new();
     };
 
@@ -74,11 +74,12 @@ fn lost_stop<'a>(record: &'a Record, stop: &'a Order) -> Vec<Finding<'a>> {
         .collect()
 }
 
-/// Returns whether a stop has done its work. What is left of the position never had that stop.
-fn is_filled_at_trigger(record: &Record, stop: &Order) -> bool {
+/// Returns whether a stop, or the target of its list, has done its work. What is left of the position never
+/// had that stop.
+fn is_filled_at_once(record: &Record, stop: &Order) -> bool {
     let fills =
-        record.trades.iter().filter(|trade| trade.order == stop.id && trade.at_ms <= stop.triggered_ms);
-    stop.triggered_ms < NEVER && fills.map(|trade| trade.quantity).sum::<Decimal>() == stop.quantity
+        record.trades.iter().filter(|trade| trade.order == stop.id && trade.at_ms <= stop.cover_end_ms());
+    fills.map(|trade| trade.quantity).sum::<Decimal>() == stop.quantity
 }
 
 /// Returns whether a strategy has sold all that a stop covered. The rest of its position never had that stop,
