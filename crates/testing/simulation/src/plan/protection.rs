@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::time::Duration;
 
-use domain::level::{ADOPTION, SAFE_DEFAULTS, STAND_IN_STOPS};
+use domain::level::SAFE_DEFAULTS;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
@@ -40,9 +40,8 @@ const SILENT_MS: Range<u64> = 20_000..60_000;
 /// Time until which a bot keeps the stop that it has moved in with, so that disturbances can meet it.
 const ADOPTED_UNTIL_MS: Range<u64> = 10_000..70_000;
 
-/// Masks that derive the choices of feature levels 7 and 8 from the seed, so that the rest of a plan is the
-/// same without them.
-const LEVEL_7_SEED: u64 = 0xad07_5eed;
+/// Masks that derive groups of choices from the seed, so that a change of one group leaves the others alone.
+const ADOPTIONS_SEED: u64 = 0xad07_5eed;
 const LEVEL_8_SEED: u64 = 0xad08_5eed;
 
 /// Mask of the choices that put the defaults to the test. Levels 8 and 9 share them, so that one seed shows
@@ -208,16 +207,12 @@ impl Disturbance {
 
 impl Plan {
     /// Returns the plan of a run that is judged by the outcomes for positions. A seed has the same plan at
-    /// every level, apart from the additions of levels 7 and 8.
+    /// every level.
     pub fn of_protection(seed: u64, level: u32) -> Self {
         let mut protection = Protection::draw(level, &mut StdRng::seed_from_u64(seed));
-        if level >= ADOPTION.0 {
-            protection.add_level_7(&mut StdRng::seed_from_u64(seed ^ LEVEL_7_SEED));
-        }
-        if level >= STAND_IN_STOPS.0 {
-            protection.add_level_8(&mut StdRng::seed_from_u64(seed ^ LEVEL_8_SEED));
-            protection.add_trials_of_defaults(&mut StdRng::seed_from_u64(seed ^ DEFAULTS_SEED));
-        }
+        protection.add_adoptions(&mut StdRng::seed_from_u64(seed ^ ADOPTIONS_SEED));
+        protection.add_level_8(&mut StdRng::seed_from_u64(seed ^ LEVEL_8_SEED));
+        protection.add_trials_of_defaults(&mut StdRng::seed_from_u64(seed ^ DEFAULTS_SEED));
 
         // Replication takes most of the CPU time, so a run has followers only if a fault involves them.
         let needs_peers = protection.disturbances.iter().any(|(kind, _)| kind.needs_peers());
@@ -292,7 +287,7 @@ impl Protection {
     }
 
     /// Adds the further kinds of stops on futures, adoptions, and a silent stream. None makes a run longer.
-    fn add_level_7(&mut self, random: &mut StdRng) {
+    fn add_adoptions(&mut self, random: &mut StdRng) {
         // The ledger cannot tell whose position a trade by hand has opened in a shared symbol.
         let can_move_in = self.bots[0].symbol != self.bots[1].symbol && !self.has_history;
         let moves_in = can_move_in && random.random_ratio(1, 3);
@@ -404,38 +399,4 @@ fn draw_disturbances(random: &mut StdRng) -> Vec<(Disturbance, Range<u64>)> {
         start_ms += random.random_range(INTERVAL_MS);
     }
     disturbances
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn plan(seed: u64, level: u32) -> Protection {
-        Plan::of_protection(seed, level).protection.unwrap()
-    }
-
-    #[test]
-    fn level_6_draws_no_additions() {
-        for plan in (1..200).map(|seed| plan(seed, 6)) {
-            assert!(!plan.adopts_after_restore);
-            assert!(plan.disturbances.iter().all(|(kind, _)| *kind != Disturbance::StreamSilent));
-            assert!(
-                plan.bots
-                    .iter()
-                    .all(|bot| bot.stop_kind == StopKind::Plain && bot.adopted_until_ms.is_none())
-            );
-        }
-    }
-
-    #[test]
-    fn level_7_keeps_disturbances_and_length() {
-        for seed in 1..200 {
-            let [old, mut new] = [6, 7].map(|level| plan(seed, level));
-            new.disturbances.retain(|(kind, _)| *kind != Disturbance::StreamSilent);
-            assert_eq!(
-                (old.market, old.disturbances, old.end_ms),
-                (new.market, new.disturbances, new.end_ms)
-            );
-        }
-    }
 }
