@@ -29,7 +29,7 @@ pub(crate) struct Books {
     desk: Value,
     orders: Value,
     positions: Value,
-    /// The rows of each account.
+    /// The rows of each account. Empty before the format that has a journal.
     journals: BTreeMap<String, Value>,
 }
 
@@ -123,13 +123,16 @@ async fn check_restore(fixture: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Restores a fixture to a second before its last booking, an assignment that follows a long verification.
-/// The journals must have exactly the rows that were booked by then.
+/// Restores a fixture to a second before its last order or booking, which follows a pause. It must have
+/// exactly the orders and the rows of that time.
 async fn check_earlier_restore(fixture: &Path) -> Result<()> {
-    let Books { journals, .. } = serde_json::from_slice(&fs::read(fixture.join(EXPECTED))?)?;
-    let rows_of = |journal: &Value| journal.as_array().cloned().unwrap_or_default();
-    let booked_at = |row: &Value| humantime::parse_rfc3339(row["booked_at"].as_str()?).ok();
-    let last = journals.values().flat_map(rows_of).filter_map(|row| booked_at(&row)).max();
+    let Books { orders, journals, .. } = serde_json::from_slice(&fs::read(fixture.join(EXPECTED))?)?;
+    let rows_of = |list: &Value| list.as_array().cloned().unwrap_or_default();
+    let time_of = |row: &Value| {
+        let time = row["booked_at"].as_str().or(row["submitted_at"].as_str())?;
+        humantime::parse_rfc3339(time).ok()
+    };
+    let last = journals.values().chain([&orders]).flat_map(rows_of).filter_map(|row| time_of(&row)).max();
     let target = last.context("no row has a time")? - Duration::from_secs(1);
 
     let parent = tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?;
@@ -143,9 +146,15 @@ async fn check_earlier_restore(fixture: &Path) -> Result<()> {
     formats::active(&cli).await?;
 
     let found = Books::read(&cli, &Vec::from_iter(journals.keys().map(String::as_str))).await?;
+    let ids = |orders: Vec<Value>| Vec::from_iter(orders.iter().map(|order| order["order_id"].clone()));
+    let mut earlier = rows_of(&orders);
+    earlier.retain(|order| time_of(order) <= Some(target));
+    let (found_ids, earlier_ids) = (ids(rows_of(&found.orders)), ids(earlier));
+    ensure!(found_ids == earlier_ids, "the orders are {found_ids:?}, not {earlier_ids:?}");
+
     for (account, journal) in &journals {
         let mut expected = rows_of(journal);
-        expected.retain(|row| booked_at(row) <= Some(target));
+        expected.retain(|row| time_of(row) <= Some(target));
         let rows = rows_of(&found.journals[account]);
 
         ensure!(rows.len() == expected.len(), "{account} has {} rows, not {}", rows.len(), expected.len());
