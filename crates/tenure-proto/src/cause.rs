@@ -1,8 +1,8 @@
 //! Causes: finer than reason codes, for programs that must tell two refusals with one code apart.
 //!
-//! The list of reason codes is closed, so `MODE` means a trading mode as well as state files that are not
-//! saved. A node names such a cause beside its message, and no program needs to read the message, which is
-//! for people and may change.
+//! A documented code stays, so `MODE` means a trading mode as well as state files that are not saved. A node
+//! names such a cause beside its message, which is for people and may change. A new kind of refusal gets a
+//! [`Reason`] of its own, and no cause.
 
 use std::collections::HashMap;
 

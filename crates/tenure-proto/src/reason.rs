@@ -1,11 +1,10 @@
 //! Reason codes of refused calls: one table for all interfaces.
 //!
 //! Every port answers a refusal with one of these codes, so a bot can handle gRPC, HTTP and the command line
-//! alike. Names and codes never change. The gRPC status code stands here. The HTTP server and the command
-//! line match every reason, so a new one does not compile until it has an HTTP status and an exit code.
+//! alike. The list grows, but a name and its codes never change. The gRPC status code stands here.
 //!
 //! `cargo xtask reference` writes `docs/reasons.md` from the doc comments: the meaning on one line, then the
-//! caller's next step.
+//! caller's next step. It fails for a reason that lacks its HTTP status or its exit code.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -20,7 +19,7 @@ macro_rules! reasons {
     ($(#[doc = $meaning:literal] $(#[doc = $next:literal])+ $reason:ident = $name:literal, $code:ident;)+) => {
         /// The reason of a refusal, sent in its `google.rpc.ErrorInfo`.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        #[allow(clippy::exhaustive_enums, reason = "closed: released programs match it without a wildcard")]
+        #[non_exhaustive]
         pub enum Reason {
             $(#[doc = $meaning] $(#[doc = $next])+ $reason,)+
         }

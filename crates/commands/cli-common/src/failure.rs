@@ -179,7 +179,7 @@ impl Failure {
             ),
             Some(Reason::Invalid) => (Exit::Usage, "tenure --help"),
             Some(Reason::NotFound) => (Exit::NotFound, "tenure member list"),
-            None => match status.code() {
+            _ => match status.code() {
                 Code::PermissionDenied | Code::Unauthenticated => (Exit::NotPermitted, "tenure --help"),
                 Code::DeadlineExceeded | Code::Unknown | Code::Cancelled => (Exit::Unknown, "tenure status"),
                 Code::Unavailable => (Exit::Unknown, "tenure status"),

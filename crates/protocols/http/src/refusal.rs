@@ -127,6 +127,8 @@ fn status_and_next(reason: Reason) -> (StatusCode, &'static str) {
             (StatusCode::CONFLICT, "GET /api/v1/config, then apply your change to the current revision")
         }
         Reason::Full => (StatusCode::INSUFFICIENT_STORAGE, "use keys that begin with a timestamp"),
+        // The page of reasons cannot be written while one has no arm here.
+        _ => (StatusCode::INTERNAL_SERVER_ERROR, READY),
     }
 }
 
