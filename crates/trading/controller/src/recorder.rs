@@ -99,8 +99,7 @@ impl Controller {
         is_complete
     }
 
-    /// Returns the reports that would add facts to the state, as its feature level can hold them. It locks
-    /// the state for a few reports at a time.
+    /// Returns the reports that would add facts to the state. It locks the state for a few reports at a time.
     pub(crate) fn new_reports(&self, reports: Vec<Report>) -> Vec<Report> {
         let mut remaining = reports.into_iter();
         let mut new_reports = Vec::new();

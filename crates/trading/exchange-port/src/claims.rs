@@ -72,12 +72,8 @@ impl Port {
     pub(crate) async fn load_unclaimed(&self) -> Result<(), Error> {
         let request =
             v1::ReadStateRequest { name: self.settings.lease.clone(), limit: 1, ..Default::default() };
-        match self.client.read_state(request).await {
-            Ok(state) => *self.unclaimed.lock() = state.unclaimed_order_ids.into_iter().collect(),
-            // A bot without state files also runs at a feature level that has no state.
-            Err(error) if self.files.is_none() && error.is_permanent() => {}
-            Err(error) => return Err(error),
-        }
+        let state = self.client.read_state(request).await?;
+        *self.unclaimed.lock() = state.unclaimed_order_ids.into_iter().collect();
         Ok(())
     }
 

@@ -294,11 +294,7 @@ async fn ask_leader(shared: &Shared, leader: NodeId) -> Option<ReadProof> {
     };
 
     let clock = LogTime::from_ns(response.clock_ns);
-    let wall_zero = match response.wall_zero_ns {
-        Some(wall_zero_ns) => WallClockOffset::from_ns(wall_zero_ns),
-        // A leader of an earlier build does not send it.
-        None => wall_zero(shared, clock),
-    };
+    let wall_zero = WallClockOffset::from_ns(response.wall_zero_ns?);
 
     let peer::ReadIndexResponse { leads, term, index, .. } = response;
     leads.then_some(ReadProof { leader, term, index, clock, wall_zero })

@@ -1,15 +1,11 @@
-//! Incidents that become worse, that are repeated, or that a node of 0.4.0 has begun.
-
-use std::collections::BTreeSet;
+//! Incidents that become worse, that are repeated, or that were stored without a revision.
 
 use serde_json::{Value, json};
 use wire::v1::{self, TradingMode};
 
 use super::world::{DAY_MS, HOOK, NODES, World};
 use super::{engage_kill_switch, lose_standby, obstruct, pass, raise, set_mode};
-use crate::Ledger;
 use crate::limits::{CHANGE_DELAY, REPEAT_INTERVAL, SUBJECTS_MAX};
-use crate::silence::Silences;
 
 #[tokio::test(start_paused = true)]
 async fn only_stricter_mode_is_news() {
@@ -138,8 +134,8 @@ async fn switches_cannot_crowd_out_a_stop() {
     assert_eq!(world.requests(HOOK)[1].body["what"], what);
 }
 
-/// Returns the ledger of a node of 0.4.0 that has delivered the start of a mode.
-fn ledger_of_0_4_0() -> Value {
+/// Returns a stored ledger in its first format, with the delivered start of a mode.
+fn first_ledger() -> Value {
     let what = "the mode of all is cancel-only";
     let problem = json!({"code": "mode_restricted", "is_critical": false, "what": what, "next": "set it"});
     let start = json!({
@@ -155,32 +151,13 @@ fn ledger_of_0_4_0() -> Value {
     json!({"incidents": [incident], "forgotten": 0, "plans": {"1": {"version": 2, "is_leaving": false}}})
 }
 
-fn parse(ledger: &Value) -> Ledger {
-    serde_json::from_str(&ledger.to_string()).unwrap()
-}
-
-/// Returns the paths of all fields in a value.
-fn fields(value: &Value, path: &str) -> BTreeSet<String> {
-    let children = match value {
-        Value::Object(object) => Vec::from_iter(object.iter().map(|(name, child)| (name.as_str(), child))),
-        Value::Array(array) => Vec::from_iter(array.iter().map(|child| ("item", child))),
-        _ => Vec::new(),
-    };
-
-    let mut paths = BTreeSet::from([path.to_owned()]);
-    for (name, child) in children {
-        paths.extend(fields(child, &format!("{path}/{name}")));
-    }
-    paths
-}
-
 #[tokio::test(start_paused = true)]
-async fn incident_of_0_4_0_goes_on() {
+async fn incident_of_first_format_goes_on() {
     let world = World::start();
     set_mode(&world, TradingMode::CancelOnly);
     for node in NODES {
         world.kill(node);
-        world.facts().disks.insert(node, parse(&ledger_of_0_4_0()));
+        world.facts().disks.insert(node, serde_json::from_str(&first_ledger().to_string()).unwrap());
         world.boot(node);
     }
     pass(30).await;
@@ -190,14 +167,4 @@ async fn incident_of_0_4_0_goes_on() {
     pass(30).await;
     assert_eq!(world.messages(), ["worse mode_restricted"]);
     assert_eq!(world.requests(HOOK)[0].body["incident"], "tenure-01234567-mode_restricted-1");
-
-    // A node of 0.4.0 finds all its fields, and answers without the new ones. That must repeat nothing.
-    let mut ledger = world.ledger(1);
-    let written = serde_json::to_value(&ledger).unwrap();
-    assert!(fields(&ledger_of_0_4_0(), "").is_subset(&fields(&written, "")), "{written}");
-
-    let before = ledger.clone();
-    ledger.merge(parse(&ledger_of_0_4_0()));
-    assert_eq!(ledger, before);
-    assert!(ledger.due(HOOK, &Silences::default()).is_empty());
 }
