@@ -48,7 +48,7 @@ pub struct IdempotencyKey {
     /// [`limits::VALID_MS`](crate::limits::VALID_MS).
     pub valid_until: LogTime,
     /// The request that a client sent under its id. `None` for the ids of nodes, and below
-    /// [`level::FINGERPRINTS`](crate::level::FINGERPRINTS).
+    /// feature level 6.
     pub fingerprint: Option<Fingerprint>,
 }
 

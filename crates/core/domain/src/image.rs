@@ -113,7 +113,7 @@ pub struct TradingRecords {
 
 // The patterns name every field, so that a new one does not compile until it is copied here.
 impl Trading {
-    pub(crate) fn to_records(&self) -> TradingRecords {
+    pub fn to_records(&self) -> TradingRecords {
         let Self {
             configuration: _,
             switches,
@@ -159,7 +159,7 @@ impl Trading {
         }
     }
 
-    pub(crate) fn from_records(configuration: Arc<Configuration>, records: TradingRecords) -> Self {
+    pub fn from_records(configuration: Arc<Configuration>, records: TradingRecords) -> Self {
         let TradingRecords {
             switches,
             reconciled,

@@ -461,7 +461,7 @@ impl Desk {
     }
 
     fn passes(&self) -> usize {
-        self.state.trading().protection.watches.values().map(|watch| watch.passes.len()).sum()
+        self.state.trading().to_records().protection.watches.values().map(|watch| watch.passes.len()).sum()
     }
 
     fn token(&self) -> Token {

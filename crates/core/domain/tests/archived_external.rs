@@ -59,7 +59,7 @@ fn missed_fill_is_booked_at_limit() {
 fn evicted_fill_counts_once() {
     let last = ARCHIVED_EXTERNAL_MAX + 2;
     let mut desk = Desk::with_archived((1..=last).filter(|number| *number != 2));
-    assert_eq!(desk.state.trading().archived.external.closed_ms.len(), ARCHIVED_EXTERNAL_MAX);
+    assert_eq!(desk.state.trading().to_records().archived.external.closed_ms.len(), ARCHIVED_EXTERNAL_MAX);
 
     for number in 1..=last {
         desk.report(trade(number));
@@ -80,7 +80,7 @@ fn level_6_records_no_external_order() {
     let mut desk = Desk::new(level::RISK_RULES);
     desk.report(trade(1));
     desk.archive();
-    assert_eq!(desk.state.trading().archived, Default::default());
+    assert_eq!(desk.state.trading().to_records().archived, Default::default());
 }
 
 proptest! {
@@ -142,7 +142,7 @@ impl Desk {
     }
 
     fn position(&self) -> Total {
-        self.state.trading().counters.positions.values().copied().sum()
+        self.state.trading().positions().values().copied().sum()
     }
 
     fn apply(&mut self, after_ms: u64, action: Action) {

@@ -71,7 +71,7 @@ fn level_6_records_no_archived_ids() {
     let mut desk = Desk::new(level::RISK_RULES);
     desk.take(Step::Fill);
     desk.take(Step::Archive);
-    assert_eq!(desk.state.trading().archived, ArchivedOrders::default());
+    assert_eq!(desk.state.trading().to_records().archived, ArchivedOrders::default());
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -222,7 +222,7 @@ impl Desk {
 
     /// Returns the position of the account, over the strategy and the restored orders.
     fn position(&self) -> Total {
-        self.state.trading().counters.positions.values().copied().sum()
+        self.state.trading().positions().values().copied().sum()
     }
 
     fn client_id(&self, order: OrderId) -> ClientOrderId {

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use domain::image::TradingRecords;
 use domain::orders::PositionSide;
 use domain::orders::id::OrderId;
 use domain::orders::intent::{Intent, OrderType, Side, TimeInForce};
@@ -17,8 +18,8 @@ use domain::trading::limits::Limits;
 use domain::trading::strategy::Strategy;
 use domain::trading::venue::{Instrument, Venue};
 use domain::trading::{
-    CheckContext, CheckedCancel, Draft, Execution, Exposures, Holder, OrderExposure, Overlap, PositionKey,
-    RiskView, SwitchNote, Trading, Valuation,
+    CheckContext, CheckedCancel, Configuration, Counters, Draft, Execution, Exposures, Holder, OrderExposure,
+    Overlap, PositionKey, RiskView, SwitchNote, Trading, Valuation,
 };
 use domain::{Decimal, FeatureLevel, Lease, LeaseName, LogTime, Serial, Symbol, Token};
 
@@ -87,13 +88,31 @@ impl TestDesk {
         let mut desk = Self { draft: standard_draft(), ..Self::default() };
         desk.configure();
         desk.grant("desk", 7);
-        desk.trading.reconciled.record(name("main"), desk.term);
+        desk.reconcile("main");
         desk
     }
 
     /// Applies the draft as the configuration.
     pub(crate) fn configure(&mut self) {
         self.trading.configure(self.draft.clone()).expect("nothing is wrong with it");
+    }
+
+    /// Changes the records directly, without a command.
+    pub(crate) fn change<T>(&mut self, change: impl FnOnce(&mut TradingRecords) -> T) -> T {
+        let mut records = self.trading.to_records();
+        let result = change(&mut records);
+        self.trading = Trading::from_records(self.trading.configuration.clone(), records);
+        result
+    }
+
+    pub(crate) fn change_counters(&mut self, change: impl FnOnce(&mut Counters, &Configuration)) {
+        let configuration = self.trading.configuration.clone();
+        self.change(|records| change(&mut records.counters, &configuration));
+    }
+
+    pub(crate) fn reconcile(&mut self, account: &str) {
+        let term = self.term;
+        self.change(|records| records.reconciled.record(name(account), term));
     }
 
     /// Makes a bot hold a lease under the token `number`.
@@ -148,8 +167,10 @@ impl TestDesk {
     /// Counts messages towards the message rates of an order.
     pub(crate) fn count(&mut self, intent: &Intent, messages: u64) {
         let Intent { account, strategy, symbol, .. } = intent;
-        let Trading { counters, configuration, .. } = &mut self.trading;
-        counters.count_messages(configuration, (account, strategy, symbol), messages, self.now);
+        let now = self.now;
+        self.change_counters(|counters, configuration| {
+            counters.count_messages(configuration, (account, strategy, symbol), messages, now);
+        });
     }
 
     /// Returns a fill of an order without a fee, not booked yet.
@@ -168,10 +189,11 @@ impl TestDesk {
             order.executions.push(execution.clone());
         });
 
-        let Trading { counters, configuration, .. } = &mut self.trading;
-        counters.fill(configuration, &execution);
-        let Execution { key: PositionKey { account, symbol, .. }, price, .. } = execution;
-        counters.observe(configuration, (&account, &symbol), LastTrade { venue_ms, trade, price });
+        self.change_counters(|counters, configuration| {
+            counters.fill(configuration, &execution);
+            let Execution { key: PositionKey { account, symbol, .. }, price, .. } = execution;
+            counters.observe(configuration, (&account, &symbol), LastTrade { venue_ms, trade, price });
+        });
     }
 
     /// Closes an order: it cannot be filled any more.

@@ -337,14 +337,14 @@ fn step() -> impl Strategy<Value = Step> {
 
 /// Formats the positions, including those whose sum has overflowed.
 fn positions_of(state: &State) -> Vec<String> {
-    let Counters { positions, .. } = &state.trading().counters;
+    let Counters { positions, .. } = state.trading().to_records().counters;
     positions.iter().map(|(key, position)| format!("{key:?} {position}")).collect()
 }
 
 /// Returns all that reports add up to: the positions, the counters, and the digests of each order's evidence.
 fn traded(state: &State) -> (Vec<String>, Counters, Vec<(Digest, Digest)>) {
     let evidence = state.orders().iter().map(|order| (order.venue.digest(), order.hints.digest())).collect();
-    (positions_of(state), state.trading().counters.clone(), evidence)
+    (positions_of(state), state.trading().to_records().counters, evidence)
 }
 
 proptest! {

@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use domain::image::TradingRecords;
 use domain::limits::INCOME_KEPT;
 use domain::orders::amendment::{AmendOutcome, Amendment, Size};
 use domain::orders::external::{External, ForcedCause};
@@ -174,14 +175,14 @@ fn each_setting_counts() {
 /// helpers return the record to change, and create it first if there is none.
 #[test]
 fn each_record_field_counts() {
-    fn books(trading: &mut Trading) -> &mut FuturesBooks {
+    fn books(trading: &mut TradingRecords) -> &mut FuturesBooks {
         trading.futures.entry(name("main")).or_default()
     }
-    fn set_finding(trading: &mut Trading, kind: FindingKind) {
+    fn set_finding(trading: &mut TradingRecords, kind: FindingKind) {
         books(trading).findings.insert(Serial(1), SymbolFinding { symbol: name("BTCUSDT"), kind });
     }
     fn set_position_difference(
-        trading: &mut Trading,
+        trading: &mut TradingRecords,
         side: PositionSide,
         actual: &str,
         entry_price: Option<Decimal>,
@@ -189,10 +190,10 @@ fn each_record_field_counts() {
         let difference = Difference { expected: Total::ZERO, actual: decimal(actual).into(), since_ms: 0 };
         set_finding(trading, FindingKind::Position(side, PositionDifference { difference, entry_price }));
     }
-    fn income_row(trading: &mut Trading) -> &mut Income {
+    fn income_row(trading: &mut TradingRecords) -> &mut Income {
         books(trading).income.recent.entry(name("F1")).or_insert(income(1, 0))
     }
-    fn figures(trading: &mut Trading) -> &mut PositionMargin {
+    fn figures(trading: &mut TradingRecords) -> &mut PositionMargin {
         let first = PositionMargin {
             entry_price: ONE,
             mark_price: ONE,
@@ -202,10 +203,10 @@ fn each_record_field_counts() {
         };
         books(trading).margins.positions.entry((name("BTCUSDT"), PositionSide::Long)).or_insert(first)
     }
-    fn flatten(trading: &mut Trading) -> &mut Flatten {
+    fn flatten(trading: &mut TradingRecords) -> &mut Flatten {
         trading.switches.mass_cancels.entry(Subject::All).or_default().flatten.get_or_insert_default()
     }
-    fn set_failed_stop(trading: &mut Trading, is_protective: bool) {
+    fn set_failed_stop(trading: &mut TradingRecords, is_protective: bool) {
         let failed_stop = Some(FailedStop { order: OrderId(Serial(1)), at: LogTime::ZERO, is_protective });
         trading.incidents.insert(key(), Incidents { failed_stop, ..Incidents::default() });
     }
@@ -218,11 +219,11 @@ fn each_record_field_counts() {
             kind: ResidualKind::Final,
         }]
     }
-    fn lifted(trading: &mut Trading) -> &mut LiftedStop {
+    fn lifted(trading: &mut TradingRecords) -> &mut LiftedStop {
         let first = LiftedStop { position: key(), cancel: None, attempts: 0 };
         trading.switches.lifted_stops.entry(OrderId(Serial(1))).or_insert(first)
     }
-    fn suspension(trading: &mut Trading) -> &mut domain::trading::suspension::Suspension {
+    fn suspension(trading: &mut TradingRecords) -> &mut domain::trading::suspension::Suspension {
         trading.switches.suspensions.entry(Subject::All).or_default()
     }
     fn key() -> PositionKey {
@@ -230,8 +231,8 @@ fn each_record_field_counts() {
     }
 
     assert_each_counts(
-        Trading::default(),
-        |trading| trading.digest().0,
+        TradingRecords::default(),
+        |records| Trading::from_records(Default::default(), records.clone()).digest().0,
         &[
             |trading| _ = books(trading),
             |trading| set_position_difference(trading, PositionSide::Long, "1", None),
@@ -336,9 +337,9 @@ fn income_beyond_limit_counts_once() {
     }
 
     let trading = state.trading();
-    assert_eq!(trading.futures[&name("main")].income.recent.len(), INCOME_KEPT);
+    assert_eq!(trading.futures()[&name("main")].income.recent.len(), INCOME_KEPT);
     assert_eq!(
-        trading.balances[&name("main")].of(&name("USDT")).expected(),
+        trading.balances()[&name("main")].of(&name("USDT")).expected(),
         Decimal::from(INCOME_KEPT as u64 + 1).into()
     );
 }

@@ -332,7 +332,7 @@ proptest! {
                 *newest = made_ms.max(*newest);
             }
             prop_assert!(outcome != "authorised" || authorised.insert((strategy, key.clone())), "{key}");
-            let reserved: u64 = fixture.state.trading().reserves.keys.values().sum();
+            let reserved: u64 = fixture.state.trading().to_records().reserves.keys.values().sum();
             prop_assert!(fixture.state.orders().tombstone_count() <= CAPACITY + reserved as usize);
         }
     }

@@ -62,7 +62,7 @@ impl Log {
     /// Asserts that the order's filled quantity and the position both have this size.
     #[track_caller]
     fn assert_bought(&self, quantity: u64) {
-        let position = self.0.trading().counters.positions.values().copied().fold(Total::ZERO, Total::plus);
+        let position = self.0.trading().positions().values().copied().fold(Total::ZERO, Total::plus);
         assert_eq!([self.order().filled_quantity(), position.decimal()], [Decimal::from(quantity); 2]);
     }
 }
@@ -184,7 +184,7 @@ fn new_fill_copies_no_other_fill() {
 /// last report is, also after a resolution.
 #[test]
 fn forgotten_order_shown_again_is_news() {
-    let mut log = Log::at(level::RESOLUTIONS);
+    let mut log = Log::at(level::MANY_FILLS);
     let news = |log: &Log| {
         [Fact::Forgotten, Fact::Acknowledged].map(|fact| books::is_news(log.0.desk(), &report(fact)))
     };
@@ -200,7 +200,7 @@ proptest! {
     /// on, the position must stay 8: a late fill replaces its part of the booking.
     #[test]
     fn found_fills_replace_their_booking(fills in vec((0..8_u64, any::<bool>()), 7..20), resolved_at in 0..7_usize) {
-        let mut log = Log::at(level::RESOLUTIONS);
+        let mut log = Log::at(level::MANY_FILLS);
         log.cancel_at(8);
         for (step, (number, is_hint)) in fills.into_iter().enumerate() {
             if step == resolved_at {

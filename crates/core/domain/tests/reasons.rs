@@ -213,18 +213,18 @@ fn collect_for_switches(reasons_found: &mut Vec<Reason>) {
     let mut desk = TestDesk::standard();
     for subject in subjects {
         assert!(desk.trading.configuration.has_subject(&subject));
-        desk.trading.switches.engage(subject.clone(), note());
+        desk.change(|records| records.switches.engage(subject.clone(), note()));
         reasons_found.extend(refusals(&mut desk, &intent()));
         for mode in Mode::ALL {
-            desk.trading.switches = Switches::default();
-            desk.trading.switches.set_mode(subject.clone(), mode, note());
+            desk.change(|records| records.switches = Switches::default());
+            desk.change(|records| records.switches.set_mode(subject.clone(), mode, note()));
             let refused = refusals(&mut desk, &intent());
             assert_eq!(refused.is_empty(), mode == Mode::Normal, "{subject}: {mode}");
             reasons_found.extend(refused);
         }
-        desk.trading.switches = Switches::default();
+        desk.change(|records| records.switches = Switches::default());
     }
-    desk.trading.switches.force_open(name("sim"), note());
+    desk.change(|records| records.switches.force_open(name("sim"), note()));
     reasons_found.extend(refusals(&mut desk, &intent()));
 }
 
@@ -254,7 +254,9 @@ fn collect_for_limits(reasons_found: &mut Vec<Reason>) {
         // And now the loss of the day is above its limit.
         let loss = DayProfit { now: Total::from(decimal("2")).negated(), ..DayProfit::default() };
         for limit in LimitKey::all(&name("main"), Some(&name("mm")), &name("BTCUSDT")) {
-            desk.trading.profits.today.insert(NotionalKey { limit, quote: name("USDT") }, loss);
+            desk.change(|records| {
+                records.profits.today.insert(NotionalKey { limit, quote: name("USDT") }, loss)
+            });
         }
         reasons_found.extend(refusals(&mut desk, &intent()));
     }

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeMap;
 
+use domain::image::TradingRecords;
 use domain::limits::{
     ACCOUNTS_MAX, INSTRUMENTS_MAX, PERMISSIONS_MAX, PROBLEMS_MAX, STRATEGIES_MAX, SYMBOL_LIMITS_MAX,
     VENUES_MAX,
@@ -285,50 +286,53 @@ fn observe(counters: &mut Counters, configuration: &Configuration, number: u64) 
 /// Each change is made on a copy of the same records. No two results may have the same digest.
 #[test]
 fn every_record_changes_the_digest() {
-    let changes: [fn(&mut Trading); 11] = [
-        |records| {
+    let changes: [fn(&mut TradingRecords, &Configuration); 11] = [
+        |records, _| {
             records.switches.engage(Subject::All, note());
         },
-        |records| {
+        |records, _| {
             records.switches.engage(Subject::Symbol(name("BTCUSDT")), note());
         },
-        |records| {
+        |records, _| {
             records.switches.engage(Subject::Trader(name("BTCUSDT")), note());
         },
-        |records| {
+        |records, _| {
             let later = domain::trading::SwitchNote { serial: Serial(2), ..note() };
             records.switches.engage(Subject::All, later);
         },
-        |records| {
+        |records, _| {
             records.switches.set_mode(Subject::All, Mode::ReduceOnly, note());
         },
-        |records| {
+        |records, _| {
             records.switches.set_mode(Subject::All, Mode::Halted, note());
         },
-        |records| {
+        |records, _| {
             records.switches.force_open(name("sim"), note());
         },
-        |records| records.reconciled.record(name("main"), 1),
-        |records| records.counters.roll(Day(1)),
-        |records| records.counters.fill(&records.configuration, &execution(1)),
-        |records| observe(&mut records.counters, &records.configuration, 1),
+        |records, _| records.reconciled.record(name("main"), 1),
+        |records, _| records.counters.roll(Day(1)),
+        |records, configuration| records.counters.fill(configuration, &execution(1)),
+        |records, configuration| observe(&mut records.counters, configuration, 1),
     ];
     let mut original = Trading::default();
     original.configure(full()).unwrap();
+    let configuration = &original.configuration;
+    let digest = |records| Trading::from_records(configuration.clone(), records).digest();
+
     let mut digests: Vec<Digest> = vec![original.digest()];
     for change in changes {
-        let mut changed = original.clone();
-        change(&mut changed);
-        digests.push(changed.digest());
+        let mut changed = original.to_records();
+        change(&mut changed, configuration);
+        digests.push(digest(changed));
     }
 
     // Messages at two times set the clocks of the message rates differently.
     let (account, strategy, symbol) = (name("main"), name("mm"), name("BTCUSDT"));
     for ms in [1, 2] {
-        let mut changed = original.clone();
+        let mut changed = original.to_records();
         let names = (&account, &strategy, &symbol);
-        changed.counters.count_messages(&changed.configuration, names, 1, LogTime::from_ms(ms));
-        digests.push(changed.digest());
+        changed.counters.count_messages(configuration, names, 1, LogTime::from_ms(ms));
+        digests.push(digest(changed));
     }
 
     let number = digests.len();

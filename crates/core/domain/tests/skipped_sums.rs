@@ -63,8 +63,8 @@ fn trades_by_hand_only_lower_closable() {
     ] {
         let key = PositionKey::of(&intent());
         let mut desk = TestDesk::standard();
-        desk.trading.counters.adjust(key.clone(), total(own));
-        desk.trading.counters.adjust(key.held_by(Holder::ByHand), total(by_hand));
+        desk.change(|records| records.counters.adjust(key.clone(), total(own)));
+        desk.change(|records| records.counters.adjust(key.held_by(Holder::ByHand), total(by_hand)));
 
         // Later levels count a sale by hand when it is booked, and not by its sum.
         let view = RiskView {
@@ -80,13 +80,13 @@ fn trades_by_hand_only_lower_closable() {
 fn only_base_fees_lower_a_position() {
     let key = PositionKey::of(&intent());
     let mut desk = TestDesk::standard();
-    desk.trading.counters.adjust(key.clone(), total("2"));
+    desk.change(|records| records.counters.adjust(key.clone(), total("2")));
     assert_eq!(desk.trading.quantity(&key), total("2"));
 
     let mut sums = PositionSums::at(decimal("100"), total("2"));
     for (asset, quantity) in [("USDT", "2"), ("BTC", "1.9"), ("BNB", "1.9")] {
         sums.fees.insert(name(asset), total("0.1"));
-        desk.trading.profits.sums.insert(key.clone(), sums.clone());
+        desk.change(|records| records.profits.sums.insert(key.clone(), sums.clone()));
         assert_eq!(desk.trading.quantity(&key), total(quantity), "{asset}");
     }
 }
@@ -116,8 +116,8 @@ fn repeated_price_changes_no_profit() {
         let price = MarketPrice { price: decimal(text), venue_ms: 1 };
         log.apply(trading(TradingAction::RecordPrice { venue: name("sim"), symbol: name("BTCUSDT"), price }));
 
-        let profits = &log.state.trading().profits;
+        let sums = log.state.trading().position_sums();
         assert_eq!(log.state.trading().day_loss(&limit, &name("USDT")), total(loss), "{text}");
-        assert_eq!(profits.sums[&PositionKey::of(&intent())].price.to_string(), text);
+        assert_eq!(sums[&PositionKey::of(&intent())].price.to_string(), text);
     }
 }

@@ -213,14 +213,13 @@ impl Script {
     /// Runs `kill`, `release` or `mode`, and returns whether that changed the switch.
     fn switch(&mut self, command: &str, args: &mut ArgumentConsumer<'_>) -> Result<String> {
         let subject = subject(args)?;
-        let switches = &mut self.0.trading.switches;
         let switched = match command {
-            "kill" => switches.engage(subject, note()),
-            "release" => switches.release(&subject),
+            "kill" => self.0.change(|records| records.switches.engage(subject, note())),
+            "release" => self.0.change(|records| records.switches.release(&subject)),
             _ => {
                 let word = args.next_pos().ok_or("which mode?")?;
                 let mode = Mode::ALL.into_iter().find(|mode| mode.as_str() == word).ok_or("no mode")?;
-                switches.set_mode(subject, mode, note())
+                self.0.change(|records| records.switches.set_mode(subject, mode, note()))
             }
         };
         Ok(format!("{switched:?}").to_lowercase())
@@ -228,10 +227,9 @@ impl Script {
 
     fn breaker(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<String> {
         let venue = name(args.next_pos().ok_or("of which venue?")?);
-        let switches = &mut self.0.trading.switches;
         let switched = match args.next_pos() {
-            Some("open") => switches.force_open(venue, note()),
-            Some("closed") => switches.close(&venue),
+            Some("open") => self.0.change(|records| records.switches.force_open(venue, note())),
+            Some("closed") => self.0.change(|records| records.switches.close(&venue)),
             _ => return Err("open or closed?".into()),
         };
         Ok(format!("{switched:?}").to_lowercase())
@@ -246,8 +244,11 @@ impl Script {
             "at" => desk.now = time(word)?,
             "term" => desk.term = number(word)?,
             "wall" => desk.wall_ms = word.parse()?,
-            "roll" => desk.trading.counters.roll(Day(word.parse()?)),
-            "reconcile" => desk.trading.reconciled.record(name(word), desk.term),
+            "roll" => {
+                let day = Day(word.parse()?);
+                desk.change(|records| records.counters.roll(day));
+            }
+            "reconcile" => desk.reconcile(word),
             "lease" => desk.grant(word, number(args.next_pos().ok_or("under which token?")?)?),
             "free" => drop(desk.leases.remove(word)),
             "close" => desk.close(number(word)?),
@@ -263,10 +264,10 @@ impl Script {
             "bust" | "unfill" => {
                 let executions = &desk.orders[&number(word)?].executions;
                 let execution = executions.last().ok_or("nothing was filled")?.clone();
-                match command {
-                    "bust" => desk.trading.counters.bust(&execution),
-                    _ => desk.trading.counters.unfill(&desk.trading.configuration, &execution),
-                }
+                desk.change_counters(|counters, configuration| match command {
+                    "bust" => counters.bust(&execution),
+                    _ => counters.unfill(configuration, &execution),
+                });
             }
             _ => return Err(format!("unknown argument: {command}").into()),
         }
@@ -432,7 +433,7 @@ impl Script {
 
     /// Formats the counters: the day, the positions, the traded notionals and the last trades.
     pub(crate) fn show(&self) -> Result<String> {
-        let counters = &self.0.trading.counters;
+        let counters = &self.0.trading.to_records().counters;
         let mut output = format!("day {}", counters.day.0);
         for (key, position) in &counters.positions {
             let strategy = key.holder.strategy().map_or("nobody here", StrategyId::as_str);

@@ -28,7 +28,7 @@ use domain::trading::mass_cancel::Stage;
 use domain::trading::{CheckContext, Day, MarketPrice, Subject, TradingBlock, Unassigned};
 use domain::{
     Action, Answer, Audit, Cause, Command, FeatureLevel, LogTime, NodeId, Position, Stamp, State, Tenure,
-    Token, level,
+    Token,
 };
 
 use crate::model::Model;
@@ -371,7 +371,7 @@ fn trading_action(event: &Event, model: &Model) -> TradingAction {
             // The node that gets a desk file writes the safe values into it.
             let mut draft = draft(&model.file.edited(edit));
             if model.has_safe_defaults {
-                draft = draft.with_safe_defaults(level::SAFE_DEFAULTS);
+                draft = draft.with_safe_defaults();
             }
             TradingAction::Configure { draft, expected: None, tag, audit: audit() }
         }

@@ -154,8 +154,7 @@ impl Controller {
                 .replica
                 .local()
                 .trading()
-                .balances
-                .get(&handle.account)
+                .balances_of(&handle.account)
                 .map(BookedTransfers::taken_over);
             let reconciler = &Reconciler {
                 controller: self,

@@ -42,45 +42,24 @@ pub const BLOCKS: FeatureLevel = FeatureLevel(5);
 /// once it is added.
 pub const CURSORS_OF_ALL_SYMBOLS: FeatureLevel = FeatureLevel(5);
 
-/// From this level on, the log keeps the ledger of each account: its number at the venue, and the last trade
-/// read.
-pub const LEDGERS: FeatureLevel = FeatureLevel(4);
-
 /// From this level on, an order keeps 10,000 fills instead of 1,024, and their digest is a sum that is
 /// updated fill by fill.
 pub const MANY_FILLS: FeatureLevel = FeatureLevel(5);
 
-/// From this level on, an order records why it was not sent, that its venue has forgotten it, and how an
-/// operator resolved it.
-pub const RESOLUTIONS: FeatureLevel = FeatureLevel(5);
-
 /// From this level on, a cancel counts towards a message rate, but is never refused for it.
 pub const CANCELS_PASS_RATE: FeatureLevel = FeatureLevel(5);
-
-/// From this level on, symbols and assets can have characters beyond ASCII.
-pub const UNICODE_NAMES: FeatureLevel = FeatureLevel(5);
 
 /// From this level on, fills count with their fees and their cost, and trades by hand lower what a strategy
 /// may reduce.
 pub const POSITIONS: FeatureLevel = FeatureLevel(5);
 
-/// From this level on, the log keeps the balances of each account that the leader follows.
-pub const BALANCES: FeatureLevel = FeatureLevel(5);
-
 /// From this level on, an external order keeps its order list, and the client order id that a lost cluster
 /// gave it.
 pub const EXTERNAL_ORIGINS: FeatureLevel = FeatureLevel(5);
 
-/// From this level on, the cluster cancels orders by itself: for a kill switch, and after the loss of a
-/// lease.
-pub const MASS_CANCELS: FeatureLevel = FeatureLevel(5);
-
 /// From this level on, a bot's report takes over an orphaned order, and a fill without a usable time counts
 /// from its arrival.
 pub const BOT_REPORTS_ARE_DATED: FeatureLevel = FeatureLevel(5);
-
-/// From this level on, outages, backups and drills are recorded.
-pub const RELIABILITY: FeatureLevel = FeatureLevel(5);
 
 /// From this level on, a full key store evicts the keys with the oldest timestamps, and archiving keeps pace
 /// with new orders.
@@ -93,10 +72,6 @@ pub const BOUNDED_HISTORY: FeatureLevel = FeatureLevel(5);
 /// From this level on, the rules of `docs/desk.md` hold: limits leave a way out, only the exchange loosens a
 /// limit, the books match the coins, and cancels can keep protective stops.
 pub const RISK_RULES: FeatureLevel = FeatureLevel(6);
-
-/// From this level on, an order that is unknown after a failover closes its symbol only until the exchange
-/// was asked once.
-pub const UNKNOWN_ORDERS_CLOSE_NOTHING: FeatureLevel = FeatureLevel(6);
 
 /// From this level on, halts of trading and the loss of the third voter are recorded.
 pub const TRADING_HALTS: FeatureLevel = FeatureLevel(6);
@@ -112,22 +87,8 @@ pub const FOREIGN_ASSETS_STOP_NOTHING: FeatureLevel = FeatureLevel(6);
 /// that quantity.
 pub const FILLED_WITH_LESS: FeatureLevel = FeatureLevel(6);
 
-/// From this level on, an order can have [`Options`](crate::orders::options::Options).
-pub const ORDER_OPTIONS: FeatureLevel = FeatureLevel(6);
-
-/// From this level on, two orders can be submitted as an OCO list.
-pub const ORDER_LISTS: FeatureLevel = FeatureLevel(6);
-
-/// From this level on, a client's request id is bound to the [`Fingerprint`](crate::Fingerprint) of its
-/// request.
-pub const FINGERPRINTS: FeatureLevel = FeatureLevel(6);
-
 /// A transaction that has room for its keys at its start has it for each of its actions.
 pub const TRANSACTIONS_RESERVE_ROOM: FeatureLevel = FeatureLevel(6);
-
-/// From this level on, an account can trade futures, an order can be amended, and a kill switch can close
-/// positions.
-pub const FUTURES: FeatureLevel = FeatureLevel(6);
 
 /// From this level on, the rules of `docs/protection.md` hold: the cluster's own controls never make a
 /// position worse.
@@ -147,9 +108,6 @@ pub const LATE_FAILOVER_IS_LOST_QUORUM: FeatureLevel = FeatureLevel(7);
 /// position.
 pub const FUTURES_ORDERS: FeatureLevel = FeatureLevel(7);
 
-/// From this level on, the leader can replace the logged number of an account.
-pub const RENUMBERING: FeatureLevel = FeatureLevel(7);
-
 /// From this level on, an operator can give external orders to a strategy. An external order keeps its client
 /// order id, and on futures it follows its symbol to a new owner.
 pub const ADOPTION: FeatureLevel = FeatureLevel(7);
@@ -168,9 +126,6 @@ pub const BLOCKED_KEYS_STAY: FeatureLevel = FeatureLevel(7);
 /// From this level on, dropped records of outages, halts and gaps leave totals, and the state has a copy of
 /// the audit records that a report needs.
 pub const DAY_TOTALS: FeatureLevel = FeatureLevel(7);
-
-/// From this level on, the role `backup` exists, and a token records who issued it.
-pub const LEAST_PRIVILEGE: FeatureLevel = FeatureLevel(7);
 
 /// From this level on, the state records that backups and drills recur and that permissions were switched
 /// off, and an operator can accept an absence or silence notifications.
@@ -197,9 +152,6 @@ pub const LIFTED_STOPS_GET_LOST: FeatureLevel = FeatureLevel(8);
 /// loss is a problem if that order stays unknown, or if it still rested at an acknowledgement.
 pub const STOPS_OUTLAST_REPLACEMENTS: FeatureLevel = FeatureLevel(8);
 
-/// From this level on, the log takes the venue's word that a trailing stop is activated.
-pub const REPORTED_ACTIVATIONS: FeatureLevel = FeatureLevel(8);
-
 /// From this level on, the cluster places a stop of its own for a part of a position that it has kept the bot
 /// from protecting.
 pub const STAND_IN_STOPS: FeatureLevel = FeatureLevel(8);
@@ -210,14 +162,8 @@ pub const TRIALS_ADMIT_CANCELS: FeatureLevel = FeatureLevel(8);
 /// From this level on, the state has the part of a Spot position that its bot's closed trades have left.
 pub const REMAINDERS: FeatureLevel = FeatureLevel(8);
 
-/// From this level on, the log has the commands of `tenure stop` and `tenure resume`.
-pub const SUSPENSIONS: FeatureLevel = FeatureLevel(8);
-
 /// From this level on, an operator can declare elections, and they and the desk's leases have a history.
 pub const ELECTIONS: FeatureLevel = FeatureLevel(8);
-
-/// From this level on, the role `client` exists.
-pub const CLIENT_ROLE: FeatureLevel = FeatureLevel(8);
 
 /// From this level on, a direct account has a circuit breaker of its own.
 pub const DIRECT_BREAKERS: FeatureLevel = FeatureLevel(8);

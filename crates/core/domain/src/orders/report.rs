@@ -263,13 +263,6 @@ impl Report {
         if let Fact::Trades(trades) = &self.fact { trades } else { &[] }
     }
 
-    /// Returns whether its symbol and its assets are ASCII. Other names can be logged only from the feature
-    /// level [`UNICODE_NAMES`](crate::level::UNICODE_NAMES) on.
-    pub fn has_ascii_names(&self) -> bool {
-        let mut commissions = self.trades().iter().filter_map(|(_, fill)| fill.commission.as_ref());
-        self.symbol.is_ascii() && commissions.all(|commission| commission.asset.is_ascii())
-    }
-
     /// Returns the weight of the report. `bots` is the weight that the account gives to reports of its bots.
     pub fn weight(&self, bots: Weight) -> Weight {
         match self.by {

@@ -1,6 +1,6 @@
 //! Rules for exits of the feature levels up to 5.
 //!
-//! Old logs and unfinished upgrades must be applied by these rules, so they never change.
+//! Old logs must be applied by these rules, so they never change.
 //!
 //! `closed_by` gives a position the sign for a side: it is above zero if that side closes it.
 

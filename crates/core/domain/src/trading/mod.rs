@@ -24,7 +24,7 @@
 //! * Decision: [`records`] holds all replicated records, [`command`] changes them, and [`RiskView`] joins
 //!   them with the open orders. [`exit`] classifies an order, [`controls`] lists which control applies to its
 //!   class, and [`check`] decides whether it may be sent. [`before_level_6`] has the rules that old logs
-//!   need.
+//!   need. Other crates ask the [`questions`].
 //!
 //! Everything except [`breaker::venue_failures`] is a function of the log. Only an applied command changes
 //! it.
@@ -66,6 +66,7 @@ mod old_fees;
 pub mod position;
 pub mod profit;
 pub mod protection;
+mod questions;
 pub mod rate;
 pub mod reconciled;
 pub mod records;

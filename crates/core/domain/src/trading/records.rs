@@ -41,29 +41,29 @@ use crate::{AccountId, Asset, Decimal, Digest, FeatureLevel, LogTime, StrategyId
 pub struct Trading {
     /// Shared with readers in the background.
     pub configuration: Arc<Configuration>,
-    pub switches: Switches,
-    pub counters: Counters,
-    pub reconciled: Reconciled,
+    pub(crate) switches: Switches,
+    pub(crate) counters: Counters,
+    pub(crate) reconciled: Reconciled,
     /// Circuit breakers that have changed their phase by themselves since an operator last reset them.
-    pub breakers: BTreeMap<VenueId, Breaker>,
-    pub direct_breakers: BTreeMap<AccountId, DirectBreaker>,
-    pub ledgers: Ledgers,
-    pub market_prices: MarketPrices,
-    pub profits: Profits,
+    pub(crate) breakers: BTreeMap<VenueId, Breaker>,
+    pub(crate) direct_breakers: BTreeMap<AccountId, DirectBreaker>,
+    pub(crate) ledgers: Ledgers,
+    pub(crate) market_prices: MarketPrices,
+    pub(crate) profits: Profits,
     /// Balances of the accounts that the leader follows, from its first comparison on.
-    pub balances: BTreeMap<AccountId, Balances>,
+    pub(crate) balances: BTreeMap<AccountId, Balances>,
     /// Books of the futures accounts among them.
-    pub futures: BTreeMap<AccountId, FuturesBooks>,
-    pub incidents: BTreeMap<PositionKey, Incidents>,
-    pub reserves: Reserves,
+    pub(crate) futures: BTreeMap<AccountId, FuturesBooks>,
+    pub(crate) incidents: BTreeMap<PositionKey, Incidents>,
+    pub(crate) reserves: Reserves,
     /// Timers of the strategies that have `cancel_after_lease_loss_ms`.
-    pub lease_losses: BTreeMap<StrategyId, LeaseLoss>,
-    pub failures: Failures,
-    pub releases: Releases,
-    pub protection: Protection,
-    pub bots: Bots,
-    pub archived: ArchivedOrders,
-    pub journal: Journal,
+    pub(crate) lease_losses: BTreeMap<StrategyId, LeaseLoss>,
+    pub(crate) failures: Failures,
+    pub(crate) releases: Releases,
+    pub(crate) protection: Protection,
+    pub(crate) bots: Bots,
+    pub(crate) archived: ArchivedOrders,
+    pub(crate) journal: Journal,
 }
 
 impl Trading {

@@ -172,7 +172,7 @@ fn moves_towards_zero(
     // The result must lie between zero and the present position, whether that is long or short.
     let before = state.trading().quantity(&key);
     let allowed = before.min(Total::ZERO)..=before.max(Total::ZERO);
-    // `is_left_behind` holds for any position other than zero, from the feature level of the risk rules on.
+    // `is_left_behind` holds for any position other than zero.
     state.desk().is_left_behind(&key) && allowed.contains(&before.plus(change))
 }
 
@@ -187,7 +187,7 @@ pub(super) fn audit_subject(
 
 /// Returns the refusal for an adjustment under the idempotency key of another one.
 pub(super) fn taken_key(state: &State, key: &OrderKey, adjustment: &Adjustment) -> Option<Status> {
-    let first = state.trading().journal.adjustments.get(key)?;
+    let first = state.trading().last_adjustment(key)?;
     (first.payload != adjustment.payload()).then(|| {
         Reason::DuplicateKey.status(format!("key: {key} belongs to another adjustment; use a new key"))
     })

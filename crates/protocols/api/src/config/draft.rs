@@ -42,10 +42,9 @@ pub(super) fn from_wire(configuration: &v1::Configuration, faults: &mut RequestE
     draft
 }
 
-/// Gives a draft the safe values of its feature level. Returns a warning if that level lacks one of its
-/// settings.
+/// Gives a draft the safe values. Returns a warning if the feature level lacks one of its settings.
 pub(super) fn for_level(draft: Draft, level: FeatureLevel) -> (Draft, Option<String>) {
-    let mut draft = draft.with_safe_defaults(level);
+    let mut draft = draft.with_safe_defaults();
     if level >= level::SAFE_DEFAULTS || !draft.has_opt_outs() {
         return (draft, None);
     }

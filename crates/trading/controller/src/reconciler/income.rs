@@ -55,8 +55,8 @@ impl Reconciler<'_> {
         let state = self.state();
         let account = &self.handle.account;
         let balances =
-            state.trading().balances.get(account).ok_or_else(|| local_error("the account was removed"))?;
-        let read_to_ms = state.trading().futures.get(account).map_or(0, |books| books.income.read_to_ms);
+            state.trading().balances_of(account).ok_or_else(|| local_error("the account was removed"))?;
+        let read_to_ms = state.trading().futures_of(account).map_or(0, |books| books.income.read_to_ms);
         Ok(read_to_ms.max(balances.opened_ms))
     }
 
@@ -64,7 +64,7 @@ impl Reconciler<'_> {
     pub(super) fn new_income(&self, rows: Vec<Income>) -> Vec<FuturesEntry> {
         let state = self.state();
         let mut log =
-            state.trading().futures.get(&self.handle.account).map(|it| it.income.clone()).unwrap_or_default();
+            state.trading().futures_of(&self.handle.account).map(|it| it.income.clone()).unwrap_or_default();
         drop(state);
 
         let mut entries = Vec::new();

@@ -51,8 +51,7 @@ impl Reconciler<'_> {
     }
 
     /// Returns the report for an order that the exchange does not find; `None` unless it rests, while the
-    /// query may have lagged, while an old order has not ended, and at a feature level without forgotten
-    /// orders.
+    /// query may have lagged, and while an old order has not ended.
     pub(super) fn not_found_report(&self, order: &Order) -> Option<Report> {
         let is_resting = self.state().orders().is_resting(order);
         // The event of a stop with unknown terms has no time, and its query follows at once.

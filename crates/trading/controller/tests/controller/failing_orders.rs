@@ -38,7 +38,7 @@ async fn reject(harness: &mut Harness, orders: usize, error: (i64, &str)) {
 /// Returns the symbol and the reason of each streak that is a stop.
 async fn failing(harness: &Harness) -> Vec<String> {
     let state = harness.leading().await.local();
-    let stops = state.trading().failures.halts(&parse("main")).into_iter();
+    let stops = state.trading().failure_halts(&parse("main")).into_iter();
     stops
         .map(|(kind, streak)| {
             format!("{}: {}", kind.map_or("all", |(symbol, _)| symbol.as_str()), streak.reason)
@@ -98,7 +98,7 @@ async fn faults_of_bots_do_not_count() {
         reject(&mut harness, 1, error).await;
     }
     harness.submit("BTCUSDT", Side::Buy, "1000").await;
-    assert!(harness.leading().await.local().trading().failures.is_empty());
+    assert!(harness.leading().await.local().trading().to_records().failures.is_empty());
 }
 
 /// On futures a lack of margin is the bot's fault and no stop, while an unknown error is one.

@@ -43,7 +43,7 @@ const COLLAR: Limits = Limits {
 /// Returns the price in the log.
 async fn recorded(harness: &Harness) -> Option<MarketPrice> {
     let replica = harness.cluster.replica(harness.cluster.leader().await);
-    replica.local().trading().market_prices.0.values().next().copied()
+    replica.local().trading().to_records().market_prices.0.values().next().copied()
 }
 
 /// Waits until the log has this price for BTCUSDT, and returns the time that took.
@@ -230,7 +230,7 @@ async fn hedge_has_no_loss_between_symbols() {
         hold(&harness, "BTCUSDT", "0.1").await;
         hold(&harness, "ETHUSDT", quantity).await;
         within(10, "both prices", async || {
-            harness.leading().await.local().trading().market_prices.0.len() == 2
+            harness.leading().await.local().trading().to_records().market_prices.0.len() == 2
         })
         .await;
 
@@ -292,7 +292,6 @@ async fn blind_loss_limit_refuses_entries() {
     assert!(is_blind(order_at(&mut harness, "59001").await));
 
     harness.call_simulator("DELETE", "/faults", Value::Null).await;
-    within(5, "a reading", async || harness.leading().await.local().trading().reconciled.gaps.is_empty())
-        .await;
+    within(5, "a reading", async || harness.leading().await.local().trading().gaps().is_empty()).await;
     authorized_order(&order_at(&mut harness, "59002").await);
 }

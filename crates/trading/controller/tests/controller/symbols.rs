@@ -121,7 +121,7 @@ impl Harness {
     pub(crate) async fn position(&self, symbol: &str) -> Total {
         let state = self.leading().await.local();
         let trading = state.trading();
-        trading.counters.position_of(
+        trading.to_records().counters.position_of(
             &trading.configuration,
             &Owner::Account(parse("main")),
             (&parse(symbol), PositionSide::Both),

@@ -14,7 +14,7 @@ use crate::orders::order::{Origin, Sender};
 use crate::orders::reason::{Fault, Field};
 use crate::orders::report::{OrderName, ReportSource, Weight};
 use crate::orders::table::Row;
-use crate::orders::{Fact, Fill, Order, OrderId, Reason, Report};
+use crate::orders::{Fill, Order, OrderId, Reason, Report};
 use crate::{Answer, Asset, Decimal, Lease, Refusal, VenueOrderId, level};
 
 /// Applies a report. A report about an unknown order is rejected unless it creates an external one: only
@@ -179,16 +179,11 @@ fn attribute(desk: DeskView<'_>, order: &mut Order, report: &Report) {
 }
 
 /// Returns whether a report by an exchange would change anything, so that known facts are not logged
-/// again. A report that the feature level does not allow yet cannot be logged, and is no news.
+/// again. A report about an order that is not in memory is news.
 pub fn is_news(desk: DeskView<'_>, report: &Report) -> bool {
-    let can_be_logged = (desk.clock.level >= level::UNICODE_NAMES || report.has_ascii_names())
-        && (desk.clock.level >= level::EXTERNAL_ORIGINS || !matches!(report.fact, Fact::Listed(_)))
-        && (desk.clock.level >= level::REPORTED_ACTIVATIONS || report.fact != Fact::Activated);
-
-    // A report about an order that is not in memory is news, if the log can hold it.
     let changes =
         |order: &Row| order.is_news(report, desk.clock.level) || order.lacks_activation(&report.fact);
-    can_be_logged && find_reported(desk, report).is_none_or(changes)
+    find_reported(desk, report).is_none_or(changes)
 }
 
 /// Returns whether a report needs no deduplication, because a second copy changes nothing.

@@ -99,7 +99,7 @@ pub fn passes_failed_breaker(desk: DeskView<'_>, order: &Order) -> bool {
     // The cluster has made such an order itself, for a flatten. Its Spot sale must wait: the stop is
     // canceled first, and would be gone if the sale then failed.
     if order.is_closing {
-        return desk.clock.level >= level::PROTECTION && (order.market == Market::Linear || order.is_stop());
+        return order.market == Market::Linear || order.is_stop();
     }
     desk.protects(&order.position_key()) && is_exit(desk, order)
 }

@@ -22,7 +22,7 @@ use crate::orders::table::Row;
 use crate::orders::{Order, OrderId, OrderRequest, Reason, Status, TermAndTime};
 use crate::trading::protection::StopEnd;
 use crate::trading::{CheckContext, CheckedCancel};
-use crate::{Answer, Refusal, level};
+use crate::{Answer, Refusal};
 
 /// Decision about the cancel of an order that is still open.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -179,9 +179,7 @@ pub fn cancel_repetition(desk: DeskView<'_>, order: &Order, present: TermAndTime
 fn awaits_own_replacement(desk: DeskView<'_>, stop: &Order) -> bool {
     // A replacement and its cancel are authorised under one serial.
     let mut replacements = stop.cancels.iter().filter_map(|cancel| desk.orders.get(OrderId(*cancel)));
-    desk.clock.level >= level::STOPS_OUTLAST_REPLACEMENTS
-        && replacements
-            .any(|replacement| replacement.end_at_venue().is_none() && !replacement.venue.is_alive())
+    replacements.any(|replacement| replacement.end_at_venue().is_none() && !replacement.venue.is_alive())
 }
 
 /// Takes back the cancels of the stops among the open orders of a released mass cancel. The other cancels

@@ -6,7 +6,6 @@
 use std::fmt;
 
 use crate::desk::{DeskView, protection};
-use crate::level;
 use crate::limits::ADVISED_ORDERS_MAX;
 use crate::orders::reason::{Limit, LimitScope};
 use crate::orders::{Intent, Order, OrderId, Reason, Side};
@@ -42,10 +41,6 @@ pub fn advice(
     replaced: Option<OrderId>,
     reasons: &[Reason],
 ) -> Vec<Advice> {
-    if desk.clock.level < level::RISK_RULES {
-        return Vec::new();
-    }
-
     // See the order as the check did: with its quantity, and beside the order that it replaces.
     let intent = &desk.risk().sized(intent.clone(), desk.clock.wall_ms().unwrap_or_default());
     let old = replaced.and_then(|id| desk.orders.get(id)).filter(|old| old.exposure().is_some());

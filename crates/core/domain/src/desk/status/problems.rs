@@ -15,7 +15,7 @@ use crate::orders::{OrderId, PositionSide, Side};
 use crate::trading::incident::{FailedStop, IgnoredPrice, Incidents};
 use crate::trading::protection::FailedExits;
 use crate::trading::{Configuration, Day, Holder, LimitKey, PositionKey, Total, TradingBlock, Unassigned};
-use crate::{AccountId, Asset, Decimal, LogTime, Symbol, level};
+use crate::{AccountId, Asset, Decimal, LogTime, Symbol};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RiskProblem {
@@ -105,10 +105,6 @@ pub struct Stranded {
 
 /// Returns all problems. `wall_ms` is the present time, in milliseconds since 1970.
 pub fn risk_problems(desk: DeskView<'_>, wall_ms: i64) -> Vec<RiskProblem> {
-    if desk.clock.level < level::RISK_RULES {
-        return Vec::new();
-    }
-
     let mut problems = Vec::new();
     for (position, incidents) in &desk.trading.incidents {
         problems.extend(lasting_incidents(desk, position, incidents));

@@ -2,17 +2,17 @@
 //!
 //! In the log a missing setting keeps the meaning that it had in its first release, which is often the unsafe
 //! one. So the safe values are written into a desk before it is proposed, and into a stored one when its
-//! cluster reaches [`level::SAFE_DEFAULTS`]. That makes these values a part of the log's format.
+//! cluster reaches [`SAFE_DEFAULTS`](crate::level::SAFE_DEFAULTS). That makes these values a part of the
+//! log's format.
 
 use super::{Configuration, Draft};
 use crate::orders::report::Weight;
 use crate::trading::diff::Change;
 use crate::trading::limits::Limits;
 use crate::trading::venue::Market;
-use crate::{FeatureLevel, level};
 
 impl Configuration {
-    /// Returns the changes that [`level::SAFE_DEFAULTS`] makes to this desk.
+    /// Returns the changes that [`Draft::upgraded`] makes to this desk.
     pub fn upgrade_changes(&self) -> Vec<Change> {
         let upgraded = Self::checked(self.draft().upgraded(), Draft::check_for_digest);
         self.diff(&upgraded.expect("safe values keep a desk valid"))
@@ -20,14 +20,10 @@ impl Configuration {
 }
 
 impl Draft {
-    /// Writes the safe value of each missing setting that a feature level has.
-    pub fn with_safe_defaults(mut self, level: FeatureLevel) -> Self {
-        if level < level::RISK_RULES {
-            return self;
-        }
-
+    /// Writes the safe value of each missing setting.
+    pub fn with_safe_defaults(mut self) -> Self {
         for strategy in &mut self.strategies {
-            strategy.protect_positions = level >= level::PROTECTION;
+            strategy.protect_positions = true;
             strategy.keep_stops = strategy.cancel_after_lease_loss_ms.is_some();
         }
         for account in self.accounts.iter_mut().filter(|account| account.market() == Market::Spot) {
@@ -39,16 +35,16 @@ impl Draft {
         self
     }
 
-    /// Returns a stored desk as [`level::SAFE_DEFAULTS`] makes it. The log does not show whether its owner
+    /// Returns a stored desk as the upgrade of its cluster makes it. The log does not show whether its owner
     /// has asked to distrust bots, so they are trusted wherever nobody else reports on an order.
     pub fn upgraded(mut self) -> Self {
         for account in self.accounts.iter_mut().filter(|account| !account.is_followed()) {
             account.bot_reports = Weight::Evidence;
         }
-        self.with_safe_defaults(level::SAFE_DEFAULTS)
+        self.with_safe_defaults()
     }
 
-    /// Returns whether a safe value is switched off, which needs [`level::SAFE_DEFAULTS`].
+    /// Returns whether a safe value is switched off, which needs the level of the safe defaults.
     pub fn has_opt_outs(&self) -> bool {
         self.all_limits().any(|limits| limits.long_only == Some(false))
             || self.strategies.iter().any(|strategy| strategy.stop_required == Some(false))

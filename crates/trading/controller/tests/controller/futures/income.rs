@@ -63,7 +63,10 @@ async fn special_funding_counts_in_the_profit() {
 
     within(15, "the dividend", async || income(&harness).await == parse("-100")).await;
     let state = harness.leading().await.local();
-    assert_eq!(state.trading().profits.sums.values().map(|sums| sums.income).sum::<Total>(), parse("-100"));
+    assert_eq!(
+        state.trading().position_sums().values().map(|sums| sums.income).sum::<Total>(),
+        parse("-100")
+    );
 }
 
 /// The list of income lags by 9 s, so the read that the event prompts misses the row. The read after the lag
