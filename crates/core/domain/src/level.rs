@@ -10,7 +10,7 @@
 //!
 //! To add a feature to the newest level:
 //! * A change of what a command does: name it here as a constant, for example
-//!   `pub const TRADE_FEES: FeatureLevel = FeatureLevel(4);`, and compare the level with it in
+//!   `pub const TRADE_FEES: FeatureLevel = FeatureLevel(9);`, and compare the level with it in
 //!   [`State::apply`](crate::State::apply).
 //! * A new part of the state: it is empty below its level. Feed it into the digest, and write it to images
 //!   and rows, only if it is not empty.
@@ -61,7 +61,7 @@ impl FeatureLevel {
     /// Returns whether a raise from this level to `raised` begins the rules of `level`.
     #[track_caller]
     pub(crate) fn crosses(self, raised: Self, level: Self) -> bool {
-        self < level && level <= raised
+        planted::branches::decide(self.0 < level.0 && level.0 <= raised.0)
     }
 
     /// Returns the oldest version that can read this level, or `None` for a level that this build does not

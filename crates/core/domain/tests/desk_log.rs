@@ -506,7 +506,7 @@ impl Script {
         }
 
         let command = Command::harmless(action);
-        pinned_logs::record(self.at, &command);
+        pinned_logs::record_with_key_capacity(self.at, &command, self.key_capacity);
         let outcome = self.state.apply(self.at, command.clone());
         assert_eq!(self.twin.apply(self.at, command), outcome);
 

@@ -34,9 +34,10 @@ impl Log {
     /// Applies an action `ms` of log time after the last one.
     fn after(&mut self, ms: u64, action: Action) -> Answer {
         let stamp = Some(Stamp { term: self.term, time: self.state.now().plus_ms(ms) });
-        self.state
-            .apply(Position { index: 1, offset: 0, term: self.term, stamp }, Command::harmless(action))
-            .answer
+        let at = Position { index: 1, offset: 0, term: self.term, stamp };
+        let command = Command::harmless(action);
+        pinned_logs::record(at, &command);
+        self.state.apply(at, command).answer
     }
 
     fn read_clock(&mut self, after_ms: u64, reading: ClockReading) {

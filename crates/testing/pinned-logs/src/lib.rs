@@ -16,4 +16,4 @@ mod replay;
 mod step;
 
 pub use file::{PinnedLog, read, write};
-pub use recording::{is_recording, record, record_entry, recordings_in};
+pub use recording::{is_recording, record, record_entry, record_with_key_capacity, recordings_in};

@@ -25,10 +25,18 @@ pub fn is_recording() -> bool {
 
 /// Records a command that the caller applies. Does nothing unless [`is_recording`].
 pub fn record(at: Position, command: &Command) {
+    record_with_key_capacity(at, command, None);
+}
+
+/// Records a command that the caller applies to a state whose key store may be smaller than usual.
+pub fn record_with_key_capacity(at: Position, command: &Command, key_capacity: Option<usize>) {
     let Some(directory) = &*DIRECTORY else { return };
 
+    let mut step = Step::new(at, command);
+    step.key_capacity = key_capacity.map(|capacity| capacity as u64);
+    let step = step.encode_length_delimited_to_vec();
+
     let path = directory.join(std::thread::current().name().unwrap_or("unnamed"));
-    let step = Step::new(at, command).encode_length_delimited_to_vec();
     let file = OpenOptions::new().create(true).append(true).open(&path);
     if let Err(error) = file.and_then(|mut file| file.write_all(&step)) {
         panic!("cannot record to {}: {error}", path.display());

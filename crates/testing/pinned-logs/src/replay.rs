@@ -78,6 +78,9 @@ impl Node {
     }
 
     fn apply(&mut self, step: &Step) -> Result<Applied> {
+        if let Some(capacity) = step.key_capacity {
+            self.state.limit_tombstones_for_test(capacity.try_into()?);
+        }
         let (at, command) = step.decode()?;
         let outcome = self.state.apply(at, command);
 

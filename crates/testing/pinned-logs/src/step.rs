@@ -20,6 +20,9 @@ pub(crate) struct Step {
     /// A log entry with this command alone.
     #[prost(bytes = "vec", tag = "5")]
     entry: Vec<u8>,
+    /// Capacity of the key store, if a script has lowered it. A million keys would make the log too large.
+    #[prost(uint64, optional, tag = "6")]
+    pub(crate) key_capacity: Option<u64>,
 }
 
 impl Step {
@@ -33,6 +36,7 @@ impl Step {
             term: at.term,
             is_stamped: at.stamp.is_some(),
             entry: entry.expect("a log can hold a tick"),
+            key_capacity: None,
         }
     }
 

@@ -36,12 +36,17 @@ fn simulation_gives_pinned_results() {
     assert!(replay("simulation").is_superset(&[6, 7, 8].into()));
 }
 
-/// These recordings were pinned at a level below their own, where they reach the other arm of a branch.
+/// These logs reach the other arm of a branch on the level. Some are recordings that were pinned at a level
+/// below their own, and the others are named after their case.
 #[test]
-fn lowered_logs_give_pinned_results() {
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/fixtures/logs/0.6.0/lowered.zst");
+fn logs_for_branches_give_pinned_results() {
+    let release = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../tests/fixtures/logs/0.6.0");
 
-    let logs = pinned_logs::read(&file).expect("the file is intact");
-    let levels = logs.iter().map(|log| log.replay().unwrap_or_else(|error| panic!("{error:#}")).level().0);
-    assert_eq!(BTreeSet::from_iter(levels), [5, 7, 8].into());
+    let mut levels = BTreeSet::new();
+    for file in ["lowered.zst", "branches.zst"] {
+        for log in pinned_logs::read(&release.join(file)).expect("the file is intact") {
+            levels.insert(log.replay().unwrap_or_else(|error| panic!("{error:#}")).level().0);
+        }
+    }
+    assert_eq!(levels, [3, 4, 5, 6, 7, 8].into());
 }

@@ -83,12 +83,11 @@ impl State {
         elections::follow_names(self);
         desk::apply::follow_level(&mut self.desk_mut(at), before, audit);
 
-        if before < level::WHOLE_LEASE_NAMES && level >= level::WHOLE_LEASE_NAMES {
+        if before.crosses(level, level::WHOLE_LEASE_NAMES) {
             self.grant_whole_lease_names(at, audit);
         }
 
-        // This does nothing if the new level is still too low.
-        if before < level::STANDBYS {
+        if before.crosses(level, level::STANDBYS) {
             self.recorder().follow_bot_gaps(GrantEnd::Ordinary);
         }
         level > before

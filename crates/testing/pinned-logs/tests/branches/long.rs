@@ -13,8 +13,14 @@ use planted::branches::trial;
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../..");
 
-/// The number of branches that no log holds. Lower it with each log that you add.
-const UNHELD_MAX: usize = 46;
+/// The branches that no log holds, by the end of their line.
+const UNHELD: [&str; 3] = [
+    // Only the check of a request's permissions reads this, before the log.
+    "level::WHOLE_LEASE_NAMES });",
+    // These need a store that is full of orders, whose log would take megabytes.
+    "!begins_entry && desk.clock.level < level::KEY_EVICTION {",
+    "|| desk.clock.level >= level::RISK_RULES",
+];
 
 fn files_below(directory: &Path) -> Vec<PathBuf> {
     let paths = directory.read_dir().expect("it exists").map(|entry| entry.expect("it is readable").path());
@@ -30,7 +36,7 @@ fn branches_in_source() -> BTreeSet<(String, u32)> {
 
         for (line, code) in (1..).zip(text.lines()) {
             let compares = [">= ", "< ", "crosses("].iter().any(|word| code.contains(word));
-            if compares && code.contains("level::") {
+            if compares && code.contains("level::") && !UNHELD.iter().any(|part| code.ends_with(part)) {
                 branches.insert((file.clone(), line));
             }
         }
@@ -66,8 +72,5 @@ fn inverted_branches_fail_a_replay() {
         }
     }
 
-    for (file, line) in &unheld {
-        println!("not held: {file}:{line}");
-    }
-    assert!(unheld.len() <= UNHELD_MAX, "no pinned log holds {} branches", unheld.len());
+    assert!(unheld.is_empty(), "no pinned log holds these branches: {unheld:#?}");
 }
