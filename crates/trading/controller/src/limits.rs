@@ -275,8 +275,10 @@ pub const WALLET_PAUSE: Duration = Duration::from_secs(15);
 /// Interval between two reads of the wallet while an account has a finding: an entry can appear late.
 pub const WALLET_INTERVAL: Duration = Duration::from_secs(300);
 
-/// Longest time after the read lag for which a difference waits for a wallet that fails, before it becomes a
-/// finding.
+/// Longest time for which a comparison waits for a read of the wallet. A slower one serves the next.
+pub const WALLET_WAIT_MAX: Duration = Duration::from_secs(2);
+
+/// Time for which a difference waits for a wallet that fails, before it becomes a finding.
 pub const WALLET_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Interval between two reads of a futures account's income, and of its settings, when no event prompts one.

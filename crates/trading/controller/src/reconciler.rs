@@ -13,7 +13,7 @@
 //! | [`listener`] | records the events of the exchange |
 //! | [`polling`] | finds the symbols with new fills while the account gets no events |
 //! | [`stop_polling`] | finds the stops that have ended without an event |
-//! | [`comparison`] | compares open orders, [`balances`] and [`positions`] with the log, marks the [`symbols`] that differ, reads the [`wallet`], and logs findings |
+//! | [`comparison`] | compares open orders, [`balances`] and [`positions`] with the log, marks the [`symbols`] that differ, has the [`wallet`] searched, and logs findings |
 //! | [`trades`] | reads the marked symbols by pages, and sweeps the idle ones |
 //! | [`verification`] | compares the journal with the exchange's lists, and corrects it |
 //! | [`inquiry`] | queries single orders that are still unresolved, or have [`vanished`] |

@@ -1,8 +1,8 @@
 //! Compares the balances of an account with the log, and logs a finding for each difference that lasts.
 //!
 //! Queries lag by up to the read lag, so a [`Statement`] can mean several differences from the log. If none
-//! of them is expected, the asset has a mismatch, which only this leader knows. A mismatch that neither a
-//! trade nor the [`Wallet`] explains becomes a finding, which is logged for an operator.
+//! of them is expected, the asset has a mismatch, which only this leader knows. It has the exchange's
+//! lists verified, and becomes a finding if it outlasts that. Nothing here books a trade or a transfer.
 //!
 //! ```text
 //!              no moment of the read lag               its symbols are read after the lag,
@@ -34,9 +34,8 @@ use venue::{ReadError, RowSubject};
 
 use super::judgement::{Comparison, History, Judgement, Mismatch, Verdict};
 use super::statement::{Flows, Statement};
-use super::wallet::Wallet;
 use super::{Reconciler, local_error};
-use crate::limits::{EVIDENCE_TIMEOUT, QUOTE_READS_MAX};
+use crate::limits::{EVIDENCE_TIMEOUT, QUOTE_READS_MAX, WALLET_WAIT_MAX};
 use crate::rule_differences::misnamed_assets;
 
 /// The open mismatches of an account, and all else that one comparison leaves for the next.
@@ -47,7 +46,6 @@ pub(super) struct Mismatches {
     last_statement: Option<Arc<Statement>>,
     /// Time after which all symbols must be read before provisional opening balances are confirmed.
     opening_visible_at: Option<Instant>,
-    wallet: Wallet,
 }
 
 /// Result of a comparison of balances and positions.
@@ -84,14 +82,13 @@ impl Reconciler<'_> {
         mismatches: &mut Mismatches,
     ) -> Result<Verdicts, ReadError> {
         let statement = Arc::new(statement);
-        let previous = mismatches.last_statement.replace(statement.clone());
+        mismatches.last_statement = Some(statement.clone());
 
         self.record_opening(&statement, listed).await?;
         self.drop_outdated(mismatches);
-
-        // The first comparison of a take-over must not wait for the wallet.
-        if previous.is_some() && self.needs_wallet(venue, &statement, mismatches)? {
-            self.read_wallet(&mut mismatches.wallet, statement.asked_ms).await;
+        if self.begin_searches(venue, &statement, mismatches)? {
+            self.until_searched().await;
+            self.drop_outdated(mismatches);
         }
 
         let (logged, flows) = self.logged_balances(venue, &statement, mismatches)?;
@@ -137,33 +134,39 @@ impl Reconciler<'_> {
         mismatches.positions.retain(|_, mismatch| can_be_judged(mismatch));
     }
 
-    /// Returns whether the wallet should be read now: a mismatch is about to become a finding, or the account
-    /// has a finding and the last read is old.
-    fn needs_wallet(
+    /// Has the wallet searched for each mismatch that is about to become a finding. Returns whether its
+    /// histories are read now.
+    fn begin_searches(
         &self,
         venue: &Venue,
         statement: &Arc<Statement>,
         mismatches: &Mismatches,
     ) -> Result<bool, ReadError> {
-        let account = &self.handle.account;
-        let has_findings =
-            self.state().trading().balances_of(account).is_some_and(|logged| !logged.findings.is_empty());
-        if has_findings && mismatches.wallet.is_stale() {
-            return Ok(true);
-        }
-        if !self.can_judge_balance(mismatches) {
+        if !self.can_judge(mismatches) {
             return Ok(false);
         }
 
         let (logged, flows) = self.logged_balances(venue, statement, mismatches)?;
         let comparison = Comparison { statement, logged: &logged, flows: &flows };
-        let mut judgements =
-            mismatches.assets.keys().map(|asset| self.judge_asset(&comparison, asset, mismatches));
-        Ok(judgements.any(|(judgement, _)| matches!(judgement, Judgement::AwaitsWallet)))
+        for asset in mismatches.assets.keys().filter(|asset| statement.balances.contains_key(*asset)) {
+            if let (Judgement::AwaitsWallet(wanted), _) = self.judge_asset(&comparison, asset, mismatches) {
+                self.progress.lock().schedule.searches.add(asset.clone(), wanted);
+            }
+        }
+        Ok(self.searches().is_some_and(|searches| searches.needs_read()))
+    }
+
+    /// Waits briefly for the verification, because the next comparison can be many seconds away.
+    async fn until_searched(&self) {
+        let mut rounds = self.handle.rounds();
+        let deadline = Instant::now() + WALLET_WAIT_MAX;
+        while self.progress.lock().schedule.searches.has_waiting() && Instant::now() < deadline {
+            rounds.next().await;
+        }
     }
 
     /// Judges each asset of the statement, and raises or ends its mismatch. Returns the verdicts, and the
-    /// entries that book transfers, or open, replace or end findings.
+    /// entries that open, replace or end findings.
     fn judge_assets(
         &self,
         venue: &Venue,
@@ -179,6 +182,7 @@ impl Reconciler<'_> {
         let mut verdicts = Verdicts::default();
         let mut entries = Vec::new();
         let mut raised = Vec::new();
+        let mut differences = BTreeMap::new();
         // The log holds a limited number of assets for an account. Any further one is not judged.
         for asset in statement.balances.keys().filter(|asset| logged.has_room_for(asset)) {
             let (mut judgement, unread) = self.judge_asset(comparison, asset, mismatches);
@@ -188,7 +192,7 @@ impl Reconciler<'_> {
             // names.
             let differs = matches!(
                 judgement,
-                Judgement::Raise(_) | Judgement::AwaitsWallet | Judgement::SetFinding(Some(_))
+                Judgement::Raise(_) | Judgement::AwaitsWallet(_) | Judgement::SetFinding(Some(_))
             );
             if differs && misbooked.contains(asset) {
                 judgement = Judgement::Agrees;
@@ -197,22 +201,13 @@ impl Reconciler<'_> {
 
             // Only a pending mismatch stays. Any other ends here, or is replaced below.
             match judgement {
-                Judgement::Pending | Judgement::AwaitsWallet => continue,
-                Judgement::Agrees => {}
-                Judgement::Book(transfers) => {
-                    // They explain the statement of the mismatch, and the present one can lack later ones
-                    // too.
-                    let booked: Total = transfers.iter().map(|transfer| transfer.amount).sum();
-                    let explained = [booked, booked.plus(comparison.finding_amount(asset))];
-                    if !comparison.possible_differences(asset).iter().any(|it| explained.contains(it)) {
-                        raised.push((asset, None));
-                    }
-
-                    for transfer in transfers {
-                        // The transfer's event can still arrive, and must not book it again.
-                        self.progress.lock().booked.note(&transfer, statement.asked_ms);
-                        entries.push(BalanceEntry::Transfer(transfer));
-                    }
+                Judgement::Pending => continue,
+                Judgement::AwaitsWallet(wanted) => {
+                    differences.insert(asset.clone(), wanted);
+                    continue;
+                }
+                Judgement::Agrees => {
+                    differences.extend(comparison.wanted_for_finding(asset).map(|it| (asset.clone(), it)));
                 }
                 Judgement::Raise(history) => raised.push((asset, history)),
                 Judgement::SetFinding(difference) => {
@@ -220,6 +215,10 @@ impl Reconciler<'_> {
                 }
             }
             mismatches.assets.remove(asset);
+        }
+
+        if !self.is_futures {
+            self.progress.lock().schedule.searches.set(differences);
         }
 
         // The mismatches of one statement wait for the same symbols.
@@ -245,7 +244,7 @@ impl Reconciler<'_> {
         let possible = comparison.possible_differences(asset);
         // The amount is zero without a finding, so this is also the usual case of a balance that agrees.
         if possible.contains(&comparison.finding_amount(asset)) {
-            return (comparison.judge_finding(asset, &mismatches.wallet), Vec::new());
+            return (Judgement::Agrees, Vec::new());
         }
 
         // The asset has a finding, but its balance is back at the expected one.
@@ -256,7 +255,7 @@ impl Reconciler<'_> {
         let Some(mismatch) = mismatches.assets.get(asset) else {
             return (Judgement::Raise(None), Vec::new());
         };
-        let judge = || comparison.judge_mismatch(asset, mismatch, &possible, &mismatches.wallet);
+        let judge = || comparison.judge_mismatch(asset, mismatch, &possible, self.searches().as_ref());
         match self.evidence(mismatch) {
             Evidence::TooEarly => (Judgement::Pending, Vec::new()),
             Evidence::Missing(unread) => (Judgement::Pending, unread),
@@ -267,22 +266,10 @@ impl Reconciler<'_> {
 
     /// Returns whether the next comparison can decide about a mismatch.
     pub(super) fn can_judge(&self, mismatches: &Mismatches) -> bool {
-        self.can_judge_balance(mismatches)
-            || mismatches.positions.values().any(|mismatch| self.has_trades_for(mismatch))
-    }
-
-    /// Returns whether a balance's mismatch has its trades, and does not wait for a wallet that may not be
-    /// read yet.
-    fn can_judge_balance(&self, mismatches: &Mismatches) -> bool {
-        let Mismatches { assets, wallet, .. } = mismatches;
-        assets.values().any(|mismatch| {
-            self.has_trades_for(mismatch)
-                && (wallet.may_read() || !wallet.is_awaited_since(mismatch.statement.trades_visible_at))
-        })
-    }
-
-    fn has_trades_for(&self, mismatch: &Mismatch) -> bool {
-        matches!(self.evidence(mismatch), Evidence::Complete | Evidence::TimedOut(_))
+        let searches = self.searches().unwrap_or_default();
+        let of_assets = mismatches.assets.iter().filter(|(asset, _)| !searches.is_waiting(asset));
+        let mut waiting = of_assets.map(|(_, mismatch)| mismatch).chain(mismatches.positions.values());
+        waiting.any(|mismatch| matches!(self.evidence(mismatch), Evidence::Complete | Evidence::TimedOut(_)))
     }
 
     /// Returns whether the log has every trade that the statement of a mismatch can contain.
@@ -349,7 +336,7 @@ impl Reconciler<'_> {
     fn misbooked_assets(&self, venue: &Venue) -> BTreeSet<Asset> {
         let rules = self.handle.exchange().rules.borrow().clone();
         let state = self.state();
-        let sums = &state.trading().position_sums();
+        let sums = state.trading().position_sums();
 
         let mut assets = BTreeSet::new();
         for (symbol, instrument) in &venue.symbols {

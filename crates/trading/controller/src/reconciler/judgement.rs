@@ -1,5 +1,4 @@
-//! Judges the balance of one asset: whether the log explains it, transfers in the wallet do, or it becomes a
-//! finding.
+//! Judges the balance of one asset: whether the log explains it, or it becomes a finding.
 //!
 //! Nothing here does I/O, or decides when the evidence is complete.
 //!
@@ -11,11 +10,11 @@ use std::sync::Arc;
 
 use domain::limits::BALANCE_ASSETS_MAX;
 use domain::trading::Total;
-use domain::trading::balance::{BalanceEntry, Balances, Difference, Finding, Transfer};
+use domain::trading::balance::{BalanceEntry, Balances, Difference};
 use domain::{Asset, Symbol};
 
 use super::statement::{Differences, Flows, Statement};
-use super::wallet::Wallet;
+use super::wallet::{Searches, Wanted};
 
 /// A *mismatch* is a balance or a position that differs from the log, and that a late trade may still
 /// explain.
@@ -58,10 +57,8 @@ pub(super) enum Judgement {
     Agrees,
     /// The mismatch stays until its symbols are read.
     Pending,
-    /// The mismatch stays until the wallet is read.
-    AwaitsWallet,
-    /// Logs the transfers that explain the difference.
-    Book(Vec<Transfer>),
+    /// The mismatch stays until the wallet's histories were searched for this difference.
+    AwaitsWallet(Wanted),
     /// The present statement raises a mismatch. It has a history if it continues an earlier one.
     Raise(Option<History>),
     /// Logs a finding; `None` ends the logged one.
@@ -130,15 +127,13 @@ impl Comparison<'_> {
         differences
     }
 
-    /// Decides about an asset that agrees with the log, or differs by exactly its finding. An entry can reach
-    /// the wallet's histories late, and is then booked if it explains that finding.
-    pub(super) fn judge_finding(&self, asset: &Asset, wallet: &Wallet) -> Judgement {
-        let Some(Finding { difference, .. }) = self.logged.findings.get(asset) else {
-            return Judgement::Agrees;
-        };
-        let transfers =
-            wallet.explain(asset, &[difference.amount()].into(), difference.since_ms, self.logged);
-        transfers.map_or(Judgement::Agrees, Judgement::Book)
+    /// Returns the difference of an asset's finding. An entry that explains it can reach the wallet's
+    /// histories late.
+    pub(super) fn wanted_for_finding(&self, asset: &Asset) -> Option<Wanted> {
+        let difference = self.logged.findings.get(asset)?.difference;
+        let Difference { since_ms, .. } = difference;
+        let transferred = self.logged.of(asset).transfers;
+        Some(Wanted { amounts: [difference.amount()].into(), since_ms, seen_ms: since_ms, transferred })
     }
 
     /// Decides about a mismatch whose symbols were read. `possible_now` has the differences that the present
@@ -148,7 +143,7 @@ impl Comparison<'_> {
         asset: &Asset,
         mismatch: &Mismatch,
         possible_now: &[Total],
-        wallet: &Wallet,
+        searches: Option<&Searches>,
     ) -> Judgement {
         let known = self.finding_amount(asset);
         let then = self.differences(&mismatch.statement, asset);
@@ -159,16 +154,16 @@ impl Comparison<'_> {
             return Judgement::Raise(None);
         }
 
-        // Missed transfers explain the whole difference, or the part beyond the finding.
+        // Missed transfers can explain the whole difference, or the part beyond the finding.
         let since_ms = mismatch.history.since_ms;
-        let amounts = then.possible.iter().flat_map(|amount| [*amount, amount.minus(known)]).collect();
-        if let Some(transfers) = wallet.explain(asset, &amounts, since_ms, self.logged) {
-            return Judgement::Book(transfers);
-        }
-        // A finding needs a read of the wallet that is new enough to show a transfer from before the
-        // statement.
-        if wallet.is_awaited_since(mismatch.statement.trades_visible_at) {
-            return Judgement::AwaitsWallet;
+        let wanted = Wanted {
+            amounts: then.possible.iter().flat_map(|amount| [*amount, amount.minus(known)]).collect(),
+            since_ms,
+            seen_ms: mismatch.statement.asked_ms,
+            transferred: self.logged.of(asset).transfers,
+        };
+        if searches.is_some_and(|searches| !searches.has_ended(asset, &wanted)) {
+            return Judgement::AwaitsWallet(wanted);
         }
 
         // Without a lasting difference the mismatch begins again, and remembers these for the next judgement.

@@ -1,36 +1,45 @@
-//! Explains a difference of a balance by the wallet's histories: deposits, withdrawals, transfers between
-//! wallets, conversions and rewards whose events were missed.
+//! The facts about a Spot wallet that the loops of a reconciler share: the differences that its histories may
+//! explain, and the transfers that were booked from them.
 //!
-//! Events and histories share no id, and differ in their times. So an entry is booked only if the log has no
-//! transfer of its amount, and if it explains the difference exactly, alone or with its neighbours in time.
-//! The [`verification`](super::verification) books the entries that make no difference of their own.
+//! Only the [`verification`](super::verification) reads the histories and books their entries. The comparison
+//! of balances tells it what to look for.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use domain::Asset;
 use domain::limits::TRANSFERS_KEPT;
 use domain::trading::Total;
 use domain::trading::balance::{Balances, Transfer};
 use tokio::time::Instant;
-use venue::WalletEntry;
 
-use super::Reconciler;
-use crate::limits::{
-    WALLET_EVENT_SKEW_MS_MAX, WALLET_HISTORY_AGE_MAX, WALLET_HISTORY_AGE_MAX_ADJUSTED, WALLET_INTERVAL,
-    WALLET_PAUSE, WALLET_TIMEOUT,
-};
+use crate::limits::{WALLET_EVENT_SKEW_MS_MAX, WALLET_INTERVAL, WALLET_PAUSE, WALLET_TIMEOUT};
 
-/// The histories of an account, as this leader has last read them.
-#[derive(Default)]
-pub(super) struct Wallet {
-    /// The oldest first.
-    entries: Vec<WalletEntry>,
-    /// Exchange's time at which the histories begin.
-    since_ms: i64,
-    /// Start of the last read.
-    attempted_at: Option<Instant>,
-    /// Start of the last read that had all histories.
+/// A *search* looks in the wallet's histories for the entries that explain the difference of one asset.
+#[derive(Clone, Default)]
+pub(super) struct Searches {
+    assets: BTreeMap<Asset, Search>,
+    /// Start of the last read of the histories.
     read_at: Option<Instant>,
+}
+
+#[derive(Clone)]
+struct Search {
+    wanted: Wanted,
+    began: Instant,
+    ended: Option<Instant>,
+}
+
+/// A difference that no trade explains.
+#[derive(Clone)]
+pub(super) struct Wanted {
+    /// The amounts that it can have.
+    pub(super) amounts: BTreeSet<Total>,
+    /// Exchange's time at which the asset began to differ.
+    pub(super) since_ms: i64,
+    /// Exchange's time of the statement that showed it.
+    pub(super) seen_ms: i64,
+    /// Sum of the asset's logged transfers. The amounts hold only until another one is booked.
+    pub(super) transferred: Total,
 }
 
 /// Transfers that were booked from the histories, each with the exchange's time at the booking. Their events
@@ -38,162 +47,70 @@ pub(super) struct Wallet {
 #[derive(Default)]
 pub(super) struct BookedTransfers(Vec<Transfer>);
 
-impl Reconciler<'_> {
-    /// Reads the histories up to the exchange's time `now_ms`. A failure concerns neither the account nor the
-    /// circuit breaker.
-    ///
-    /// The history of a futures wallet is its income. Its rows have ids, so they are booked at once.
-    pub(super) async fn read_wallet(&self, wallet: &mut Wallet, now_ms: i64) {
-        let began = Instant::now();
-        let since_ms = now_ms - WALLET_HISTORY_AGE_MAX.as_millis() as i64;
-        let mut history = self.handle.adapter.wallet_history(since_ms).await;
-        if self.is_futures
-            && let Err(error) = self.read_income().await
-        {
-            history.failure = Some(error.message);
-        }
+impl Searches {
+    /// Begins the search for a difference, unless it has one.
+    pub(super) fn add(&mut self, asset: Asset, wanted: Wanted) {
+        let search = match self.find(&asset, &wanted) {
+            Some(known) => Search { wanted, ..*known },
+            None => Search { wanted, began: Instant::now(), ended: None },
+        };
+        self.assets.insert(asset, search);
+    }
 
-        wallet.entries = history.entries;
-        wallet.since_ms = since_ms;
-        wallet.attempted_at = Some(began);
-        match history.failure {
-            None => wallet.read_at = Some(began),
-            Some(cause) => {
-                tracing::warn!(account = %self.handle.account, cause, "cannot read the wallet's histories")
+    /// Adds these differences, and drops the searches for all others.
+    pub(super) fn set(&mut self, differences: BTreeMap<Asset, Wanted>) {
+        self.assets.retain(|asset, _| differences.contains_key(asset));
+        for (asset, wanted) in differences {
+            self.add(asset, wanted);
+        }
+    }
+
+    pub(super) fn has_waiting(&self) -> bool {
+        self.assets.values().any(|search| search.ended.is_none())
+    }
+
+    pub(super) fn has_ended(&self, asset: &Asset, wanted: &Wanted) -> bool {
+        self.find(asset, wanted).is_some_and(|search| search.ended.is_some())
+    }
+
+    pub(super) fn is_waiting(&self, asset: &Asset) -> bool {
+        self.assets.get(asset).is_some_and(|search| search.ended.is_none())
+    }
+
+    /// Returns whether the histories should be read now. An entry can appear late, so a difference that stays
+    /// is searched again.
+    pub(super) fn needs_read(&self) -> bool {
+        let is_due = |search: &Search| search.ended.is_none_or(|ended| ended.elapsed() >= WALLET_INTERVAL);
+        self.read_at.is_none_or(|read_at| read_at.elapsed() >= WALLET_PAUSE)
+            && self.assets.values().any(is_due)
+    }
+
+    /// Notes that a read of the histories begins, and returns the differences for which it is new enough.
+    pub(super) fn begin_read(&mut self) -> BTreeMap<Asset, Wanted> {
+        self.read_at = Some(Instant::now());
+        self.assets.iter().map(|(asset, search)| (asset.clone(), search.wanted.clone())).collect()
+    }
+
+    /// Ends the searches that a read has served. A wallet that keeps failing must not hide a difference, so a
+    /// failure ends those that had waited for [`WALLET_TIMEOUT`].
+    pub(super) fn end_read(&mut self, served: &BTreeMap<Asset, Wanted>, has_failed: bool) {
+        for (asset, search) in &mut self.assets {
+            let is_served = served.get(asset).is_some_and(|wanted| wanted.is_same(&search.wanted));
+            if is_served && (!has_failed || self.read_at >= Some(search.began + WALLET_TIMEOUT)) {
+                search.ended = Some(Instant::now());
             }
         }
     }
-}
 
-impl Wallet {
-    /// Returns whether the wallet's rate limit has room for a read.
-    pub(super) fn may_read(&self) -> bool {
-        self.attempted_at.is_none_or(|attempted_at| attempted_at.elapsed() >= WALLET_PAUSE)
-    }
-
-    /// Returns whether the histories should be read again for the open findings.
-    pub(super) fn is_stale(&self) -> bool {
-        self.attempted_at.is_none_or(|attempted_at| attempted_at.elapsed() >= WALLET_INTERVAL)
-    }
-
-    /// Returns whether a difference must wait for a read that begins after `visible_at`. It waits no longer
-    /// once an attempt has begun [`WALLET_TIMEOUT`] after that.
-    pub(super) fn is_awaited_since(&self, visible_at: Instant) -> bool {
-        let is_read = self.read_at >= Some(visible_at);
-        let has_failed_for_long = self.attempted_at >= Some(visible_at + WALLET_TIMEOUT);
-        !is_read && !has_failed_for_long
-    }
-
-    /// Returns transfers that the log lacks, and whose sum is one of `amounts`. The asset began to differ at
-    /// `differs_since_ms`.
-    pub(super) fn explain(
-        &self,
-        asset: &Asset,
-        amounts: &BTreeSet<Total>,
-        differs_since_ms: i64,
-        logged: &Balances,
-    ) -> Option<Vec<Transfer>> {
-        let from_ms = earliest_bookable_ms(asset, differs_since_ms, logged);
-        let mut unlogged = pair(&self.entries, self.since_ms, asset, logged).unlogged;
-        unlogged.retain(|entry| entry.transfer.venue_ms >= from_ms);
-        explain_by(&unlogged, amounts, logged)
+    fn find(&self, asset: &Asset, wanted: &Wanted) -> Option<&Search> {
+        self.assets.get(asset).filter(|search| search.wanted.is_same(wanted))
     }
 }
 
-/// The entries and the logged transfers of an asset that have no partner on the other side.
-pub(super) struct Unpaired<'a> {
-    pub(super) unlogged: Vec<&'a WalletEntry>,
-    pub(super) unlisted: Vec<&'a Transfer>,
-}
-
-/// Pairs the logged transfers of an asset with the `entries` of the histories, which begin at `since_ms`.
-/// Each transfer takes the nearest entry of its amount, with or without the fee.
-pub(super) fn pair<'a>(
-    entries: &'a [WalletEntry],
-    since_ms: i64,
-    asset: &Asset,
-    logged: &'a Balances,
-) -> Unpaired<'a> {
-    let mut unlogged = Vec::from_iter(entries.iter().filter(|entry| entry.transfer.asset == *asset));
-    let mut unlisted = Vec::new();
-
-    for transfer in logged.transfers.iter().filter(|it| it.asset == *asset && it.venue_ms >= since_ms) {
-        let equal = unlogged.iter().enumerate().filter(|(_, entry)| {
-            [entry.transfer.amount, entry.transfer.amount.minus(entry.fee)].contains(&transfer.amount)
-        });
-        match equal.min_by_key(|(_, entry)| entry.transfer.venue_ms.abs_diff(transfer.venue_ms)) {
-            Some((index, _)) => _ = unlogged.remove(index),
-            None => unlisted.push(transfer),
-        }
+impl Wanted {
+    fn is_same(&self, other: &Self) -> bool {
+        (self.seen_ms, self.transferred) == (other.seen_ms, other.transferred)
     }
-    Unpaired { unlogged, unlisted }
-}
-
-/// Returns the transfers of neighbouring entries whose sum is one of `amounts`.
-pub(super) fn explain_by(
-    entries: &[&WalletEntry],
-    amounts: &BTreeSet<Total>,
-    logged: &Balances,
-) -> Option<Vec<Transfer>> {
-    // The amount of an entry may or may not include its fee, so both readings are tried.
-    [true, false].into_iter().find_map(|are_fees_separate| {
-        let transfers = Vec::from_iter(entries.iter().map(|entry| transfer_of(entry, are_fees_separate)));
-        Some(with_distinct_times(neighbours_with_sum(&transfers, amounts)?, logged))
-    })
-}
-
-/// Returns the time before which an entry may be in the log's sums, although the log lists no transfer for
-/// it.
-fn earliest_bookable_ms(asset: &Asset, differs_since_ms: i64, logged: &Balances) -> i64 {
-    let mut from_ms = logged.opened_ms;
-
-    // The log lists only the newest transfers. If its list is full, an older entry may be booked and no
-    // longer listed.
-    if logged.transfers.len() >= TRANSFERS_KEPT
-        && let Some(oldest) = logged.transfers.first()
-    {
-        from_ms = from_ms.max(oldest.venue_ms.saturating_add(1));
-    }
-
-    // Adjustments are findings that an operator has accepted. Their amount may contain older entries.
-    if !logged.of(asset).adjustments.is_zero() {
-        from_ms = from_ms.max(differs_since_ms - WALLET_HISTORY_AGE_MAX_ADJUSTED.as_millis() as i64);
-    }
-    from_ms
-}
-
-/// Returns the change of the balance by an entry. A separate fee is taken in addition to its amount.
-pub(super) fn transfer_of(entry: &WalletEntry, is_fee_separate: bool) -> Transfer {
-    let fee = if is_fee_separate { entry.fee } else { Total::ZERO };
-    Transfer { amount: entry.transfer.amount.minus(fee), ..entry.transfer.clone() }
-}
-
-/// Returns the latest consecutive transfers whose sum is one of `amounts`. The events of one outage are
-/// missed together.
-fn neighbours_with_sum<'a>(transfers: &'a [Transfer], amounts: &BTreeSet<Total>) -> Option<&'a [Transfer]> {
-    for last in (0..transfers.len()).rev() {
-        let mut sum = Total::ZERO;
-        for first in (0..=last).rev().take(TRANSFERS_KEPT) {
-            sum = sum.plus(transfers[first].amount);
-            if !sum.is_zero() && amounts.contains(&sum) {
-                return Some(&transfers[first..=last]);
-            }
-        }
-    }
-    None
-}
-
-/// Moves equal transfers apart by a millisecond: the log would count them once, and a history can have whole
-/// seconds.
-pub(super) fn with_distinct_times(transfers: &[Transfer], logged: &Balances) -> Vec<Transfer> {
-    let mut distinct = Vec::new();
-    for mut transfer in transfers.iter().cloned() {
-        while logged.transfers.contains(&transfer) || distinct.contains(&transfer) {
-            transfer.venue_ms = transfer.venue_ms.wrapping_add(1);
-        }
-        distinct.push(transfer);
-    }
-    distinct
 }
 
 impl BookedTransfers {
@@ -224,68 +141,10 @@ impl BookedTransfers {
 
 #[cfg(test)]
 mod tests {
-    use domain::trading::balance::Balance;
-
     use super::*;
 
     fn transfer(venue_ms: i64, amount: &str) -> Transfer {
         Transfer { venue_ms, asset: "BTC".parse().unwrap(), amount: amount.parse().unwrap() }
-    }
-
-    /// Explains a difference that began after an hour, by entries with a time, an amount and a fee.
-    fn explain(entries: &[(i64, &str, &str)], logged: &Balances, amount: &str) -> Option<Vec<Transfer>> {
-        let entries = entries.iter().map(|(venue_ms, amount, fee)| WalletEntry {
-            transfer: transfer(*venue_ms, amount),
-            fee: fee.parse().unwrap(),
-            certain_since_ms: None,
-        });
-        let wallet = Wallet { entries: entries.collect(), ..Wallet::default() };
-        wallet.explain(&"BTC".parse().unwrap(), &[amount.parse().unwrap()].into(), 3_600_000, logged)
-    }
-
-    #[test]
-    fn only_exact_sums_explain() {
-        let entries = [(1, "5", "0"), (2, "-2", "0.1"), (3, "7", "0")];
-        let explained = |amount| explain(&entries, &Balances::default(), amount);
-        assert_eq!(explained("-2.1"), Some(vec![transfer(2, "-2.1")]));
-        assert_eq!(explained("-2"), Some(vec![transfer(2, "-2")]));
-        assert_eq!(explained("4.9"), Some(vec![transfer(2, "-2.1"), transfer(3, "7")]));
-        assert_eq!(explained("7.00000001"), None);
-    }
-
-    #[test]
-    fn logged_transfer_explains_nothing_again() {
-        let logged = Balances { transfers: [transfer(950, "5")].into(), ..Balances::default() };
-        assert_eq!(explain(&[(900, "5", "0")], &logged, "5"), None);
-        assert_eq!(
-            explain(&[(100, "5", "0"), (900, "5", "0")], &logged, "5"),
-            Some(vec![transfer(100, "5")])
-        );
-    }
-
-    #[test]
-    fn equal_entries_get_distinct_times() {
-        let explained = explain(&[(1_000, "-1", "0"); 2], &Balances::default(), "-2");
-        assert_eq!(explained, Some(vec![transfer(1_000, "-1"), transfer(1_001, "-1")]));
-    }
-
-    #[test]
-    fn entries_within_the_sums_are_skipped() {
-        let adjusted = Balance { adjustments: "5".parse().unwrap(), ..Balance::default() };
-        let full = (0..TRANSFERS_KEPT as i64).map(|index| transfer(500 + index, "1")).collect();
-        // The first entry that counts is at the opening, just after the oldest transfer of a full list, or 10
-        // minutes before the difference of an asset with an accepted finding.
-        for (logged, from_ms) in [
-            (Balances { opened_ms: 70, ..Balances::default() }, 70),
-            (Balances { transfers: full, ..Balances::default() }, 501),
-            (
-                Balances { assets: [("BTC".parse().unwrap(), adjusted)].into(), ..Balances::default() },
-                3_000_000,
-            ),
-        ] {
-            assert_eq!(explain(&[(from_ms - 1, "5", "0")], &logged, "5"), None, "{from_ms}");
-            assert!(explain(&[(from_ms, "5", "0")], &logged, "5").is_some(), "{from_ms}");
-        }
     }
 
     #[test]

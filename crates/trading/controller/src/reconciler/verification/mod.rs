@@ -13,12 +13,14 @@
 //! | [`holders`] | finds the order and the holder of a trade that the journal lacks |
 //! | [`income`] | the pass over the income of a futures account |
 //! | [`transfers`] | the pass over the histories of a Spot wallet |
+//! | [`pairing`] | matches the entries of those histories with logged transfers and with differences |
 //!
 //! A pass first gives each missing row to the fast path, which joins it with its order. It books only what
 //! that has declined, so the two paths do not both book a row.
 
 mod holders;
 mod income;
+mod pairing;
 mod schedule;
 mod steps;
 mod trades;

@@ -27,6 +27,7 @@ use crate::limits::{
     VERIFY_INTERVAL_MS, WALLET_PAUSE,
 };
 use crate::reconciler::judgement::Mismatch;
+use crate::reconciler::wallet::Searches;
 use crate::reconciler::{Reconciler, backoff};
 
 /// This leader's plans for the verification of one account.
@@ -41,6 +42,7 @@ pub(in crate::reconciler) struct Schedule {
     has_requested_after_recovery: bool,
     /// Whether the verification has booked something since the last comparison of the totals began.
     pub(in crate::reconciler) has_corrections: bool,
+    pub(in crate::reconciler) searches: Searches,
 }
 
 /// A period that must be verified soon.
@@ -93,7 +95,7 @@ impl Reconciler<'_> {
     /// those verified.
     pub(in crate::reconciler) fn awaits_verification(&self, mismatch: &Mismatch) -> bool {
         let mut lists = Vec::from_iter(mismatch.symbols.iter().cloned().map(List::Trades));
-        // On Spot the comparison reads the wallet itself.
+        // A Spot wallet has a low rate limit, so it is searched only if no trade explains the mismatch.
         lists.extend(self.is_futures.then_some(List::Wallet));
 
         let schedule = &mut self.progress.lock().schedule;
@@ -108,6 +110,13 @@ impl Reconciler<'_> {
             schedule.request(list.clone(), mismatch.history.since_ms - VERIFY_AGAIN_MS, to_ms);
         }
         !lists.is_empty()
+    }
+
+    /// Returns the searches in the wallet's histories; `None` if no pass would serve them. A futures wallet
+    /// needs none, because its rows have ids.
+    pub(in crate::reconciler) fn searches(&self) -> Option<Searches> {
+        let has_histories = !self.is_futures && self.progress_of(&self.state(), &List::Wallet).is_some();
+        has_histories.then(|| self.progress.lock().schedule.searches.clone())
     }
 
     /// Returns the operator's run that only lacks a comparison of the totals.
@@ -239,7 +248,9 @@ impl Schedule {
                 from_ms: from_ms.clamp(progress.from_ms, shown_ms),
                 to_ms: shown_ms,
             },
-            is_urgent: request.is_some() || run.is_some(),
+            is_urgent: request.is_some()
+                || run.is_some()
+                || *list == List::Wallet && self.searches.needs_read(),
             run: run.map(|(id, _)| id),
             failures: self.failures.get(list).map_or(0, |failure| failure.count),
         }

@@ -1,10 +1,11 @@
 //! The pass over the histories of a Spot wallet. It reads all seven days each time, because their entries
 //! appear early and late.
 //!
-//! The comparison of balances books the entries that explain a difference. This pass finds those that make
-//! none: a deposit and a withdrawal that cancel each other, or an entry for which an accepted finding stands.
+//! An entry that can concern another wallet, such as a conversion, is booked only if it explains a difference
+//! or an accepted finding exactly, alone or with its neighbours in time. Any other is booked also if the
+//! totals agree, as when a deposit and a withdrawal cancel each other.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use domain::limits::TRANSFERS_KEPT;
 use domain::trading::Total;
@@ -17,11 +18,12 @@ use planted::Bug;
 use venue::{ReadError, WalletEntry};
 
 use super::Verifier;
+use super::pairing::{explain_by, explain_difference, pair, transfer_of, with_distinct_times};
 use super::schedule::Pass;
 use super::steps::doubt_about_lost;
 use crate::limits::{WALLET_ENTRY_DELAY_MS_MAX, WALLET_HISTORY_AGE_MAX};
 use crate::reconciler::local_error;
-use crate::reconciler::wallet::{explain_by, pair, transfer_of, with_distinct_times};
+use crate::reconciler::wallet::Wanted;
 
 /// The histories of a wallet beside the log at one moment.
 struct Histories<'a> {
@@ -30,10 +32,22 @@ struct Histories<'a> {
     period: Period,
     logged: &'a Balances,
     books: &'a Books,
+    differences: &'a BTreeMap<Asset, Wanted>,
 }
 
 impl Verifier<'_> {
     pub(super) async fn verify_transfers(&self, pass: &Pass) -> Result<(), ReadError> {
+        let differences = self.reconciler.progress.lock().schedule.searches.begin_read();
+        let result = self.compare_histories(pass, &differences).await;
+        self.reconciler.progress.lock().schedule.searches.end_read(&differences, result.is_err());
+        result
+    }
+
+    async fn compare_histories(
+        &self,
+        pass: &Pass,
+        differences: &BTreeMap<Asset, Wanted>,
+    ) -> Result<(), ReadError> {
         let period = Period { from_ms: pass.period.begun_ms, ..pass.period };
         let listed = Period { from_ms: period.to_ms - WALLET_HISTORY_AGE_MAX.as_millis() as i64, ..period };
 
@@ -56,8 +70,14 @@ impl Verifier<'_> {
                 .transfers
                 .extend(self.older_transfers(&newest, Period { from_ms: since_ms, ..period }).await?);
 
-            let histories =
-                Histories { entries: &history.entries, since_ms, period, logged: &logged, books: &books };
+            let histories = Histories {
+                entries: &history.entries,
+                since_ms,
+                period,
+                logged: &logged,
+                books: &books,
+                differences,
+            };
             let missed = histories.missed()?;
             if missed.is_empty() || planted::is_active(Bug::TransfersUnverified) {
                 let event_only = histories.event_only().intersection(&newest).cloned().collect();
@@ -135,14 +155,18 @@ impl Histories<'_> {
 
         // The event of an earlier entry can lie before the histories, where it is not paired.
         let paired_from_ms = self.since_ms + WALLET_ENTRY_DELAY_MS_MAX;
-        let bookable = self.period.begun_ms.max(paired_from_ms)..self.period.to_ms;
+        let verified = self.period.begun_ms..self.period.to_ms;
 
         let mut missed = Vec::new();
         for asset in assets.into_iter().filter(|asset| self.logged.has_room_for(asset)) {
             let mut unlogged = pair(self.entries, self.since_ms, asset, self.logged).unlogged;
-            unlogged.retain(|entry| bookable.contains(&entry.transfer.venue_ms));
+            unlogged.retain(|entry| entry.transfer.venue_ms >= paired_from_ms);
+            let wanted = self.differences.get(asset);
+            let explained =
+                wanted.and_then(|wanted| explain_difference(asset, wanted, &unlogged, self.logged));
 
-            match self.in_suspense(asset, &unlogged) {
+            unlogged.retain(|entry| verified.contains(&entry.transfer.venue_ms));
+            match explained.or_else(|| self.in_suspense(asset, &unlogged)) {
                 Some(transfers) => missed.extend(transfers),
                 None => missed.extend(self.certain(asset, unlogged)?),
             }
