@@ -108,6 +108,9 @@ pub const STOP_POLL_LOAD_PERCENT: u64 = 25;
 pub const SUBSCRIBE_PAUSE: Duration = Duration::from_millis(500);
 pub const SUBSCRIBE_PAUSE_MAX: Duration = Duration::from_secs(60);
 
+/// Longest pause after the end of a stream that is no problem. Binance ends every stream once a day.
+pub const UNREPORTED_STREAM_PAUSE_MAX: Duration = Duration::from_secs(5);
+
 /// Drops of an account's event stream whose times are kept. A few are a problem already.
 pub const STREAM_DROPS_MAX: usize = 100;
 

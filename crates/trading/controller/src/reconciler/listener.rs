@@ -18,7 +18,9 @@ use tokio::time::{Instant, sleep};
 use venue::{Event, Events};
 
 use super::{Reconciler, Stream};
-use crate::limits::{EVENTS_PER_BATCH_MAX, ROUND_PAUSE, SUBSCRIBE_PAUSE, SUBSCRIBE_PAUSE_MAX};
+use crate::limits::{
+    EVENTS_PER_BATCH_MAX, ROUND_PAUSE, SUBSCRIBE_PAUSE, SUBSCRIBE_PAUSE_MAX, UNREPORTED_STREAM_PAUSE_MAX,
+};
 
 impl Reconciler<'_> {
     /// Keeps the account subscribed, with exponential backoff. Never returns.
@@ -47,7 +49,14 @@ impl Reconciler<'_> {
             if began.elapsed() > SUBSCRIBE_PAUSE_MAX {
                 pause = SUBSCRIBE_PAUSE;
             }
-            sleep(pause).await;
+
+            // The pause counts from the attempt, so a stream that has worked for a while returns soon.
+            let rest = pause.saturating_sub(began.elapsed()).max(SUBSCRIBE_PAUSE);
+            if rest > UNREPORTED_STREAM_PAUSE_MAX && !self.handle.lacks_events() {
+                self.handle.faults.lock().events =
+                    Some("its event stream has ended soon after its start".into());
+            }
+            sleep(rest).await;
             pause = (pause * 2).min(SUBSCRIBE_PAUSE_MAX);
         }
     }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use controller::NoteKind;
 use controller::limits::EVENT_WAIT_MAX;
 use domain::orders::Status;
 use serde_json::json;
@@ -158,4 +159,22 @@ async fn each_lost_stream_counts_once() {
         harness.call_simulator("POST", "/firewall", json!({"block": "nothing"})).await;
         sleep(Duration::from_secs(10)).await;
     }
+}
+
+/// Each stream ends a second after its start, so the pauses grow. A long one must be a problem.
+#[tokio::test(start_paused = true)]
+async fn long_pause_between_streams_is_reported() {
+    let harness = Harness::open().await;
+    let end_stream = async || {
+        for block in ["websockets", "nothing"] {
+            harness.call_simulator("POST", "/firewall", json!({"block": block})).await;
+        }
+    };
+
+    within(60, "the problem", async || {
+        end_stream().await;
+        harness.note_text(NoteKind::NoEvents).await.is_some_and(|it| it.contains("soon after its start"))
+    })
+    .await;
+    within(60, "its end", async || harness.note_text(NoteKind::NoEvents).await.is_none()).await;
 }
