@@ -315,6 +315,7 @@ scripts! { Script, "tests/desk_log",
     stand_in_leaves_remainder
     stand_in_leaves_with_position
     stand_in_moves_passed_stop
+    stand_in_moves_passed_stop_in_doubt
     stand_in_never_buys_on_spot
     stand_in_obeys_operator
     stand_in_of_unknown_trader

@@ -386,8 +386,11 @@ pub(crate) fn owed_quantity(desk: DeskView<'_>, key: &PositionKey) -> Total {
 /// Returns a Spot stop-limit that the market has passed. It gives no cover, and locks the coins that a
 /// stand-in would need.
 pub(crate) fn passed_spot_stop(desk: DeskView<'_>, key: &PositionKey) -> Option<OrderId> {
-    // While a sale by hand is unassigned, no stop could be placed for the coins that this one frees.
-    if desk.clock.level < level::REINSTATED_STOPS_FOLLOW_MARKET || desk.is_in_doubt(key) {
+    if desk.clock.level < level::REINSTATED_STOPS_FOLLOW_MARKET {
+        return None;
+    }
+    // A stop that offers coins in doubt could not return for those.
+    if desk.is_in_doubt(key) && desk.risk().certainly_held(key) < Total::ZERO {
         return None;
     }
 
