@@ -24,7 +24,7 @@ pub enum RelayError {
     UnknownAccount,
     /// The read is not among those that may be relayed.
     Unlisted(UnlistedRead),
-    /// The circuit breaker holds the read back, for this reason.
+    /// The circuit breaker holds the read back, or the exchange is lost, for this reason.
     Paused(String),
     /// The rest of the rate limit is kept for the cluster, or for other strategies.
     Throttled,
@@ -76,7 +76,8 @@ impl Controller {
         exchange.admit(Purpose::Query).map_err(|reason| RelayError::Paused(reason.0))?;
         // A new leader sends no query before the exchange has answered its query for the time.
         if !exchange.is_clock_measured(term) {
-            return Err(RelayError::NotLeader);
+            let lost = |cause| RelayError::Paused(format!("the leader cannot reach the exchange: {cause}"));
+            return Err(exchange.reachability.fault().map_or(RelayError::NotLeader, lost));
         }
 
         let running = self.running_strategies(&exchange.venue);
