@@ -321,6 +321,9 @@ impl<'a> AccountDesk<'a> {
                 let what = direct_breaker_text(account, breaker);
                 (Code::BreakerOpen, what, "wait: it closes by itself")
             }
+            Obstacle::TradingBlock(_) if !self.state.level().is_served() => {
+                (Code::AccountClosed, "the upgrade is not finished".into(), "tenure upgrade plan")
+            }
             // The leader reconciles only the accounts that it follows, so this block would never end by
             // itself.
             Obstacle::TradingBlock(_) if !self.account.is_followed() => (

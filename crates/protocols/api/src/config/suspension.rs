@@ -28,6 +28,13 @@ impl Config {
             (true, true) => return Err(Reason::Invalid.status("freeze: must not be true with flatten")),
         };
 
+        if !self.replica.local().level().is_served() {
+            return Err(Reason::Refused.status(
+                "no order passes until the upgrade is finished; to keep trading stopped after that, run \
+                 `tenure kill-switch engage --reason WHY`",
+            ));
+        }
+
         let audit = self.audit(severity.as_str(), subject.to_string(), truncate_reason(reason));
         match severity {
             Severity::Entries => self.stop_entries(&id, subject, audit).await,

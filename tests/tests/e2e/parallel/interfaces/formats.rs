@@ -475,6 +475,9 @@ async fn check_refusals(cli: &Cli, redis: &mut Connection) -> Result<()> {
     let refused = cli.run(&["lease", "acquire", "new", "--holder", "bot", "--ttl", "5s"]).await?;
     ensure!(refused.code != 0 && refused.stderr.contains("tenure upgrade finish"), "{refused:?}");
 
+    let refused = cli.run(&["stop", "--freeze", "--reason", "test", "--yes"]).await?;
+    ensure!(refused.code != 0 && refused.stderr.contains("tenure kill-switch engage"), "{refused:?}");
+
     let health = cli.run(&["check", "health"]).await?;
     ensure!(health.code == 2 && health.stdout.contains("refuses all writes"), "{health:?}");
     Ok(())
