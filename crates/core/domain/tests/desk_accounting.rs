@@ -9,11 +9,11 @@
 //! | `acknowledge` | accepts that `mm` has lost its stop in BTCUSDT |
 //! | `gaps [unpriced=SYMBOL] [misnamed=SYMBOL]`, `reading SYMBOL PRICE`, `loss AMOUNT DAY` | records the gaps of `sim`, a reading of its prices, a loss of `mm` |
 //! | `day N` | sets the trading day as an operator |
-//! | `show positions\|cover\|balances\|cancels\|repetitions\|orphans\|problems\|day\|lows` | prints the records |
+//! | `show positions\|cover\|balances\|cancels\|repetitions\|overtaken\|orphans\|problems\|day\|lows` | prints the records |
 
 use domain::desk::protection::{Cover, LostStop};
 use domain::desk::status::{self, RiskProblem, Stranded};
-use domain::desk::{books, requests};
+use domain::desk::{books, kill_switch, requests};
 use domain::orders::{PositionSide, TermAndTime};
 use domain::trading::balance::{BalanceEntry, Difference, Transfer};
 use domain::trading::command::{Adjustment, TradingAction};
@@ -189,8 +189,14 @@ pub(crate) fn show(state: &State, what: &str, wall_ms: i64) -> Result<Vec<String
                 lines.push(format!("the cancel of {} is repeated: {is_repeated}", order.id));
             }
         }
+        "overtaken" => {
+            for sale in state.orders().iter() {
+                let stop = kill_switch::stop_that_sold_first(state.desk(), sale);
+                lines.extend(stop.map(|stop| format!("stop {stop} has sold coins of order {}", sale.id)));
+            }
+        }
         "entries" => {
-            let entries = domain::desk::kill_switch::suspended_entries(state.desk());
+            let entries = kill_switch::suspended_entries(state.desk());
             lines.push(format!(
                 "to cancel: [{}]",
                 Vec::from_iter(entries.map(|it| it.id.to_string())).join(", ")

@@ -92,6 +92,7 @@ scripts! { Script, "tests/desk_log",
     adoption_uncovers_other_strategy
     adoption_under_mass_cancel
     all_stops_takes_futures_stops
+    all_stops_takes_over_a_lift
     archive
     assigned
     assigned_sale_is_no_old_fee
@@ -325,6 +326,7 @@ scripts! { Script, "tests/desk_log",
     stand_in_outlasts_last_strategy
     stand_in_outlasts_other_stop
     stand_in_respects_partial_cover
+    stand_in_sells_before_it_gives_way
     stand_in_spares_later_trade
     stand_in_spares_unactivated_stop
     stand_in_waits_only_briefly

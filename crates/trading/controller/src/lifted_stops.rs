@@ -94,7 +94,13 @@ impl Controller {
                 )));
             }
         }
-        Ok(())
+
+        match kill_switch::stop_that_sold_first(self.0.replica.local().desk(), order) {
+            Some(id) => Err(NotSentReason(format!(
+                "stop order {id} has sold a part of the coins first; check the position, and retry"
+            ))),
+            None => Ok(()),
+        }
     }
 }
 

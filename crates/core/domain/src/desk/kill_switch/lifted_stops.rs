@@ -11,7 +11,8 @@ use crate::limits::REINSTATEMENTS_MAX;
 use crate::orders::table::Row;
 use crate::orders::{Order, OrderId, OrderType, Reason, Side, Status, TermAndTime};
 use crate::trading::flatten::LiftedStop;
-use crate::trading::{Market, PositionKey};
+use crate::trading::protection::StopEnd;
+use crate::trading::{Market, PositionKey, Total};
 use crate::{Serial, level};
 
 /// Returns the lifted and the reinstated stops of a position.
@@ -31,19 +32,38 @@ pub fn stops_giving_way(desk: DeskView<'_>, order: &Order) -> Vec<(OrderId, Seri
         return Vec::new();
     };
 
-    // An unclaimed stop can have been claimed since this order has lifted it. So a cancel under the
-    // order's own serial always counts, and a later one only while the bot does not know the stop.
-    let gives_way = |stop: &Order, cancel: Serial| {
-        cancel == authorized || (cancel > authorized && is_unknown_to_bot(desk, stop))
-    };
-
     let lifted = lifted_stops_of(desk, &order.position_key()).into_iter();
     let open = lifted.filter(|(stop, _)| stop.end_at_venue().is_none());
     let cancels = open.filter_map(|(stop, lifted)| Some((stop, lifted.cancel?)));
     cancels
-        .filter(|(stop, cancel)| gives_way(stop, *cancel))
+        .filter(|(stop, cancel)| gives_way(desk, stop, *cancel, authorized))
         .map(|(stop, cancel)| (stop.id, cancel))
         .collect()
+}
+
+/// Returns a stop that was to give way to a sale, but has sold coins that this sale counts on. It can have
+/// been filled before its cancel was even sent, and then has no record any more.
+pub fn stop_that_sold_first(desk: DeskView<'_>, sale: &Order) -> Option<OrderId> {
+    let authorization = sale.authorization.filter(|_| sale.market == Market::Spot && !sale.is_closing)?;
+    if sale.side() != Some(Side::Sell) || desk.risk().certainly_held(&sale.position_key()) >= Total::ZERO {
+        return None;
+    }
+
+    let replaced = sale.chain.as_ref().and_then(|chain| chain.replaces).unwrap_or(sale.id);
+    let has_sold = |stop: &&Row| {
+        stop.cancels.last().is_some_and(|cancel| gives_way(desk, stop, *cancel, authorization.serial))
+            && (stop.account(), stop.symbol(), stop.side()) == (sale.account(), sale.symbol(), sale.side())
+            && ![Some(stop.id), stop.other_leg()].contains(&Some(replaced))
+            && stop.filled_quantity().is_positive()
+    };
+    desk.orders.changed_since(authorization.at).find(has_sold).map(|stop| stop.id)
+}
+
+/// Returns whether the cancel of a stop makes way for the sale that was `authorized` under a serial.
+fn gives_way(desk: DeskView<'_>, stop: &Order, cancel: Serial, authorized: Serial) -> bool {
+    // An unclaimed stop can have been claimed since the sale has lifted it. So a cancel under the sale's own
+    // serial always counts, and a later one only while the bot does not know the stop.
+    cancel == authorized || (cancel > authorized && is_unknown_to_bot(desk, stop))
 }
 
 /// Returns the reasons why a position cannot get its stop back now.
@@ -121,15 +141,18 @@ pub(crate) fn forget_lifted_stop(desk: &mut DeskMut<'_>, stop: OrderId) {
     desk.trading.switches.lifted_stops.remove(&stop);
 }
 
-/// Drops the record of a stop that will not be placed again. If it has ended, its position has lost it.
-pub(super) fn abandon_lifted_stop(desk: &mut DeskMut<'_>, stop: OrderId) {
-    let has_ended = desk.orders.get(stop).is_some_and(|stop| stop.end_at_venue().is_some());
+/// Drops the record of a stop that will not be placed again. If it has ended, its position has lost it. If it
+/// is still open, the cancel that was to lift it becomes firm.
+pub(super) fn abandon_lifted_stop(desk: &mut DeskMut<'_>, id: OrderId) {
+    let Some(lifted) = desk.trading.switches.lifted_stops.remove(&id) else { return };
+    let Some(stop) = desk.orders.get(id).cloned() else { return };
 
-    if let Some(lifted) = desk.trading.switches.lifted_stops.remove(&stop)
-        && has_ended
-        && desk.clock.level >= level::LIFTED_STOPS_GET_LOST
-    {
-        protection::on(desk, Event::LiftAbandoned(&lifted.position));
+    if stop.end_at_venue().is_some() {
+        if desk.clock.level >= level::LIFTED_STOPS_GET_LOST {
+            protection::on(desk, Event::LiftAbandoned(&lifted.position));
+        }
+    } else if lifted.cancel.is_some() && desk.clock.level >= level::SAFE_DEFAULTS {
+        protection::on(desk, Event::Canceling { order: &stop, end: StopEnd::ByCluster, is_first: true });
     }
 }
 

@@ -22,7 +22,9 @@ pub use flatten::{
     delays_closing, flatten_rounds, flattens_of, obstacles_to_closing, reasons_against_closing,
 };
 pub use kept_stops::{is_abandoned, protective_stops_in};
-pub use lifted_stops::{lifted_stops_of, reasons_against_reinstating, stops_giving_way};
+pub use lifted_stops::{
+    lifted_stops_of, reasons_against_reinstating, stop_that_sold_first, stops_giving_way,
+};
 pub use residuals::{open_residuals, retry_room};
 pub use sale::{FlattenSale, flatten_sale, forecast_sale, sale_limit};
 pub use scope::{direct_orders_in, may_lack_orders, position_to_flatten, positions_to_flatten};
