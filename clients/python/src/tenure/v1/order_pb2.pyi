@@ -1999,7 +1999,7 @@ class OrderReport(google.protobuf.message.Message):
     """The order was certainly never sent."""
     unreachable: builtins.bool
     """The order was never sent, because no connection to the exchange could be opened. Unlike `not_sent`, this counts for the
-    circuit breaker of the account. Set both, because older nodes ignore it.
+    circuit breaker of the account.
     """
     cancel: global___CancelOutcome.ValueType
     """The outcome of the last cancel of the order."""
