@@ -191,7 +191,7 @@ pub(crate) fn show(state: &State, what: &str, wall_ms: i64) -> Result<Vec<String
         }
         "overtaken" => {
             for sale in state.orders().iter().filter(|order| order.is_open()) {
-                let stop = kill_switch::stop_that_sold_first(state.desk(), sale);
+                let stop = kill_switch::stop_that_sold_first(state.desk(), sale, None);
                 lines.extend(stop.map(|stop| format!("stop {stop} has sold coins of order {}", sale.id)));
             }
         }

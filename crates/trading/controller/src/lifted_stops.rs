@@ -79,7 +79,12 @@ impl Controller {
 
     /// Cancels the reinstated or restored stops that give way to a strategy's order. Fails unless their coins
     /// are free then: together with such a stop the order would sell more than the position.
-    pub(crate) async fn make_way(&self, term: u64, order: &Order) -> Result<(), NotSentReason> {
+    pub(crate) async fn make_way(
+        &self,
+        term: u64,
+        order: &Order,
+        replaced: Option<OrderId>,
+    ) -> Result<(), NotSentReason> {
         let stops = kill_switch::stops_giving_way(self.0.replica.local().desk(), order);
         for (id, attempt) in stops {
             let filled = self.order(id).map(|stop| stop.filled_quantity());
@@ -95,7 +100,7 @@ impl Controller {
             }
         }
 
-        match kill_switch::stop_that_sold_first(self.0.replica.local().desk(), order) {
+        match kill_switch::stop_that_sold_first(self.0.replica.local().desk(), order, replaced) {
             Some(id) => Err(NotSentReason(format!(
                 "stop order {id} has sold a part of the coins first; check the position, and retry"
             ))),

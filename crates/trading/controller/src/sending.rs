@@ -134,7 +134,7 @@ impl Controller {
         };
 
         // A Spot stop that the cluster has placed can lock the coins of this sale, and is canceled first.
-        if let Err(reason) = self.make_way(term, &order).await {
+        if let Err(reason) = self.make_way(term, &order, None).await {
             return self.record_placement(&order, Outcome::NotSent(reason)).await;
         }
 
@@ -289,7 +289,7 @@ impl Controller {
         // A replacement and its cancel are authorised under one serial.
         let attempt = new_id.0;
 
-        if let Err(reason) = self.make_way(term, &new).await {
+        if let Err(reason) = self.make_way(term, &new, Some(old_id)).await {
             return self.record_placement(&new, Outcome::NotSent(reason)).await;
         }
 

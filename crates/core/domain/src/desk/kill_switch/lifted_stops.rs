@@ -42,18 +42,18 @@ pub fn stops_giving_way(desk: DeskView<'_>, order: &Order) -> Vec<(OrderId, Seri
 }
 
 /// Returns a stop that was to give way to a sale, but has sold coins that this sale counts on. It can have
-/// been filled before its cancel was even sent, and then has no record any more.
-pub fn stop_that_sold_first(desk: DeskView<'_>, sale: &Order) -> Option<OrderId> {
+/// been filled before its cancel was even sent, and then has no record any more. `replaced` is the order that
+/// the sale replaces, whose cancel is still to come.
+pub fn stop_that_sold_first(desk: DeskView<'_>, sale: &Order, replaced: Option<OrderId>) -> Option<OrderId> {
     let authorization = sale.authorization.filter(|_| sale.market == Market::Spot && !sale.is_closing)?;
     if sale.side() != Some(Side::Sell) || desk.risk().certainly_held(&sale.position_key()) >= Total::ZERO {
         return None;
     }
 
-    let replaced = sale.chain.as_ref().and_then(|chain| chain.replaces).unwrap_or(sale.id);
     let has_sold = |stop: &&Row| {
         stop.cancels.last().is_some_and(|cancel| gives_way(desk, stop, *cancel, authorization.serial))
             && (stop.account(), stop.symbol(), stop.side()) == (sale.account(), sale.symbol(), sale.side())
-            && ![Some(stop.id), stop.other_leg()].contains(&Some(replaced))
+            && replaced.is_none_or(|id| id != stop.id && Some(id) != stop.other_leg())
             && stop.filled_quantity().is_positive()
     };
     desk.orders.changed_since(authorization.at).find(has_sold).map(|stop| stop.id)
