@@ -27,7 +27,7 @@ use crate::trading::{because, named_symbols};
 pub fn of_state(state: &State, term: u64) -> Vec<v1::Verdict> {
     // These are the same for all accounts: the subjects with a kill switch or a trading mode, and the
     // exceeded loss limits.
-    let switches = state.trading().switches();
+    let switches = state.trading().controls().switches();
     let switched: BTreeSet<&Subject> = switches.kills.keys().chain(switches.modes.keys()).collect();
     let loss_limits: BTreeSet<LimitKey> = status::exceeded_loss_limits(state.desk()).collect();
 
@@ -176,7 +176,7 @@ impl<'a> AccountDesk<'a> {
     /// Returns an obstacle for each streak of valid orders that keep failing.
     fn failing_orders(&self) -> Vec<v1::Obstacle> {
         let mut obstacles = Vec::new();
-        for (kind, streak) in self.state.trading().failure_halts(&self.account.id) {
+        for (kind, streak) in self.state.trading().controls().failure_halts(&self.account.id) {
             // `kind` is a symbol with an order type, or `None` if all orders of the account fail.
             let orders = kind.map_or("orders".into(), |(symbol, order_type)| {
                 format!("{} orders in {symbol}", order_type.as_str())
@@ -192,7 +192,7 @@ impl<'a> AccountDesk<'a> {
 
     /// Returns one obstacle for all symbols that are blocked for the same cause: there can be thousands.
     fn closed_symbols(&self) -> Vec<v1::Obstacle> {
-        let Some(blocks) = self.state.trading().blocks_of(&self.account.id) else {
+        let Some(blocks) = self.state.trading().controls().blocks_of(&self.account.id) else {
             return Vec::new();
         };
 

@@ -248,7 +248,7 @@ fn records(symbols: usize) {
     driver.state.track_changes(false);
     let began = Instant::now();
     driver.trade(0..BATCH, false);
-    let positions = driver.state.trading().positions().len();
+    let positions = driver.state.trading().figures().positions().len();
     println!("{positions} positions; apply: {:?} per order", began.elapsed() / BATCH as u32);
     let began = Instant::now();
     let _changes = driver.state.take_changes();

@@ -142,7 +142,7 @@ impl Desk {
     }
 
     fn position(&self) -> Total {
-        self.state.trading().positions().values().copied().sum()
+        self.state.trading().figures().positions().values().copied().sum()
     }
 
     fn apply(&mut self, after_ms: u64, action: Action) {

@@ -222,7 +222,7 @@ impl Desk {
 
     /// Returns the position of the account, over the strategy and the restored orders.
     fn position(&self) -> Total {
-        self.state.trading().positions().values().copied().sum()
+        self.state.trading().figures().positions().values().copied().sum()
     }
 
     fn client_id(&self, order: OrderId) -> ClientOrderId {

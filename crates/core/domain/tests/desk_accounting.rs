@@ -140,7 +140,7 @@ pub(crate) fn show(state: &State, what: &str, wall_ms: i64) -> Result<Vec<String
         }
         "positions" => lines.extend(state.desk().risk().positions(|_, _| true).iter().map(position)),
         "balances" => {
-            for balances in state.trading().balances().values() {
+            for balances in state.trading().books().balances().values() {
                 lines.extend(
                     balances.assets.iter().map(|(asset, balance)| format!("{asset}: {}", balance.expected())),
                 );
@@ -170,9 +170,9 @@ pub(crate) fn show(state: &State, what: &str, wall_ms: i64) -> Result<Vec<String
             lines.extend(accounts.iter().map(|account| format!("{}: {}", account.id, account.unresolved)));
         }
         "day" => {
-            lines.push(format!("day {}", state.trading().day().0));
+            lines.push(format!("day {}", state.trading().figures().day().0));
             for (key, day) in
-                state.trading().day_profits().iter().filter(|(key, _)| key.limit.symbol.is_none())
+                state.trading().figures().day_profits().iter().filter(|(key, _)| key.limit.symbol.is_none())
             {
                 lines.push(format!("{}: profit {}, greatest loss {}", key.limit, day.now, day.loss()));
             }
@@ -203,7 +203,7 @@ pub(crate) fn show(state: &State, what: &str, wall_ms: i64) -> Result<Vec<String
             ));
         }
         "cancels" => {
-            for (subject, mass_cancel) in state.trading().mass_cancels() {
+            for (subject, mass_cancel) in state.trading().controls().mass_cancels() {
                 let open: Vec<_> = mass_cancel.open.values().flatten().map(ToString::to_string).collect();
                 let counts = format!(
                     "{} canceled, {} filled, {} never placed",

@@ -186,7 +186,7 @@ pub(crate) fn show(state: &State, what: &str) -> Result<Vec<String>> {
         return Err(format!("unknown argument: {what}").into());
     }
 
-    let findings = state.trading().futures().values().flat_map(|books| &books.findings);
+    let findings = state.trading().books().futures().values().flat_map(|books| &books.findings);
     Ok(findings.map(|(id, finding)| format!("finding {id}: {finding}")).collect())
 }
 

@@ -105,7 +105,8 @@ pub(crate) fn rows(state: &State) -> Vec<String> {
 
 pub(crate) fn statement(state: &State, revision: Option<u32>) -> Vec<String> {
     let base = Base { number: u64::MAX, sums: present_sums(state.desk(), &name("main")) };
-    let revisions = Revisions::new(5_000, &state.trading().journals()[&name("main")].restores, revision);
+    let revisions =
+        Revisions::new(5_000, &state.trading().books().journals()[&name("main")].restores, revision);
     let mut statement = Statement::new(1_000, 5_000, base, revisions);
     entries(state).for_each(|(serial, entry)| statement.add(serial, entry));
 
@@ -138,6 +139,6 @@ pub(crate) fn entries(state: &State) -> impl Iterator<Item = (Serial, &Entry)> {
 
 /// Returns whether the last comparison of the totals counts a second after it was made.
 pub(crate) fn agreement(state: &State) -> Option<String> {
-    let compared = state.trading().journals()[&name("main")].compared.as_ref()?;
+    let compared = state.trading().books().journals()[&name("main")].compared.as_ref()?;
     Some(if compared.is_stale(compared.wall_ms + 1_000) { "stale" } else { "current" }.into())
 }

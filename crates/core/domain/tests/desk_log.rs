@@ -848,8 +848,12 @@ impl Script {
                 let phase = Phase::ALL.into_iter().find(|phase| phase.as_str() == word).ok_or("no phase")?;
                 let pause_ms = args.take_key("pause").map(number).transpose()?.unwrap_or_default();
                 let openings = args.take_key("openings").map_or(Ok(1), str::parse)?;
-                let last =
-                    self.state.trading().breaker(&venue).map_or(Serial(0), |breaker| breaker.note.serial);
+                let last = self
+                    .state
+                    .trading()
+                    .controls()
+                    .breaker(&venue)
+                    .map_or(Serial(0), |breaker| breaker.note.serial);
                 let expected = args.take_key("after").map(number).transpose()?.map_or(last, Serial);
                 TradingAction::TurnBreaker {
                     venue,
@@ -1110,12 +1114,12 @@ impl Script {
                 }
             }
             Some("ledgers") => {
-                for (account, Ledger { number, read_to }) in &self.state.trading().ledgers().0 {
+                for (account, Ledger { number, read_to }) in &self.state.trading().books().ledgers().0 {
                     lines.push(format!("{account}: number {number:?}, read to {read_to:?}"));
                 }
             }
             Some("switches") => {
-                let switches = self.state.trading().switches();
+                let switches = self.state.trading().controls().switches();
                 for (subject, note) in &switches.kills {
                     lines.push(format!("{subject} is killed by {}: {}", note.actor, note.reason));
                 }
@@ -1125,7 +1129,9 @@ impl Script {
                 for (venue, note) in &switches.breakers {
                     lines.push(format!("{venue} is open by {}: {}", note.actor, note.reason));
                 }
-                for (venue, Breaker { phase, until, trials, .. }) in self.state.trading().breakers() {
+                for (venue, Breaker { phase, until, trials, .. }) in
+                    self.state.trading().controls().breakers()
+                {
                     let (phase, until) = (phase.as_str(), seconds(*until));
                     lines.push(format!("{venue} is {phase} until {until}, trials {trials}"));
                 }

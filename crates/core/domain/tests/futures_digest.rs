@@ -337,9 +337,9 @@ fn income_beyond_limit_counts_once() {
     }
 
     let trading = state.trading();
-    assert_eq!(trading.futures()[&name("main")].income.recent.len(), INCOME_KEPT);
+    assert_eq!(trading.books().futures()[&name("main")].income.recent.len(), INCOME_KEPT);
     assert_eq!(
-        trading.balances()[&name("main")].of(&name("USDT")).expected(),
+        trading.books().balances()[&name("main")].of(&name("USDT")).expected(),
         Decimal::from(INCOME_KEPT as u64 + 1).into()
     );
 }

@@ -97,11 +97,11 @@ fn late_copy_leaves_last_decision() {
             let mut log = Log::at(level);
             log.send(0, 1, first.clone());
             log.send(0, 2, second);
-            let decided = log.0.trading().switches().clone();
+            let decided = log.0.trading().controls().switches().clone();
 
             log.restart();
             assert_eq!(log.send(YEAR_MS, 1, first).repeated, runs_once);
-            assert_eq!(*log.0.trading().switches() == decided, runs_once);
+            assert_eq!(*log.0.trading().controls().switches() == decided, runs_once);
         }
     }
 }
@@ -148,7 +148,7 @@ fn id_becomes_free_for_other_requests() {
     assert_eq!(log.send(CLIENT_OUTCOME_MS - 1, 1, kill(true)).answer, Answer::Refused(Refusal::ReusedId));
 
     log.send(1, 1, kill(true));
-    assert!(log.0.trading().switches().kills.contains_key(&Subject::All));
+    assert!(log.0.trading().controls().switches().kills.contains_key(&Subject::All));
 }
 
 /// Another request under the free id is refused as late, or because the table is full. A copy of the first

@@ -62,7 +62,8 @@ impl Log {
     /// Asserts that the order's filled quantity and the position both have this size.
     #[track_caller]
     fn assert_bought(&self, quantity: u64) {
-        let position = self.0.trading().positions().values().copied().fold(Total::ZERO, Total::plus);
+        let position =
+            self.0.trading().figures().positions().values().copied().fold(Total::ZERO, Total::plus);
         assert_eq!([self.order().filled_quantity(), position.decimal()], [Decimal::from(quantity); 2]);
     }
 }

@@ -176,7 +176,7 @@ impl Desk {
         match step {
             Step::Control(action) => _ = self.log.apply(action),
             Step::TurnBreaker(phase) => {
-                let breaker = self.log.state.trading().breakers().values().next();
+                let breaker = self.log.state.trading().controls().breakers().values().next();
                 let expected = breaker.map_or(Serial(0), |breaker| breaker.note.serial);
                 let turn = BreakerTransition { phase, pause_ms: 1_000, openings: 1 };
                 self.log.apply(trading(TradingAction::TurnBreaker {
@@ -191,7 +191,7 @@ impl Desk {
             Step::RepeatCancel => self.repeat_cancel(),
             Step::Enter => {
                 let entry = self.submit_stop("mm", Side::Buy, "110");
-                assert!(entry.is_none() || self.log.state.trading().switches().kills.is_empty());
+                assert!(entry.is_none() || self.log.state.trading().controls().switches().kills.is_empty());
             }
             Step::ExpireStop => {
                 if let Some(stop) = self.stop.take() {

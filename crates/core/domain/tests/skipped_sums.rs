@@ -116,7 +116,7 @@ fn repeated_price_changes_no_profit() {
         let price = MarketPrice { price: decimal(text), venue_ms: 1 };
         log.apply(trading(TradingAction::RecordPrice { venue: name("sim"), symbol: name("BTCUSDT"), price }));
 
-        let sums = log.state.trading().position_sums();
+        let sums = log.state.trading().figures().position_sums();
         assert_eq!(log.state.trading().day_loss(&limit, &name("USDT")), total(loss), "{text}");
         assert_eq!(sums[&PositionKey::of(&intent())].price.to_string(), text);
     }

@@ -58,9 +58,9 @@ proptest! {
         let (mut others_mode, mut others_kill) = (Mode::Normal, false);
 
         for command in commands {
-            let before = Controls::of(log.state.trading().switches());
+            let before = Controls::of(log.state.trading().controls().switches());
             log.apply(trading(command.clone()));
-            let switches = log.state.trading().switches();
+            let switches = log.state.trading().controls().switches();
             let after = Controls::of(switches);
 
             match command {

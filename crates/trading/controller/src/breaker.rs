@@ -210,7 +210,8 @@ impl CircuitBreaker {
     /// trip is not probed.
     pub(crate) fn awaits_test_orders(&self) -> bool {
         let (now, breaker) = self.logged();
-        let is_tripped = self.replica.local().trading().switches().breakers.contains_key(&self.venue);
+        let is_tripped =
+            self.replica.local().trading().controls().switches().breakers.contains_key(&self.venue);
         let allows_trial = |breaker| self.observations.lock().failures.allows_early_trial(now, &breaker);
         self.leads() && !is_tripped && breaker.is_some_and(allows_trial)
     }
@@ -280,7 +281,7 @@ impl CircuitBreaker {
             Some(timestamp) => timestamp.time,
             None => state.now(),
         };
-        (now, state.trading().breaker(&self.venue).cloned())
+        (now, state.trading().controls().breaker(&self.venue).cloned())
     }
 
     fn leads(&self) -> bool {

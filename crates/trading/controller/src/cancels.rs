@@ -172,7 +172,7 @@ impl CancelRepeater<'_> {
         };
 
         let state = self.controller.0.replica.local();
-        let blocks = state.trading().blocks_of(&self.handle.account);
+        let blocks = state.trading().controls().blocks_of(&self.handle.account);
         let mut uncanceled = BTreeMap::new();
         for order in state.orders().pending(&self.handle.account) {
             // A firm cancel must be repeated until its order is closed. A forgotten order needs an operator.

@@ -33,7 +33,7 @@ impl Controller {
         }
 
         // A venue that the leader does not read has no gaps.
-        let all_logged = state.trading().gaps();
+        let all_logged = state.trading().controls().gaps();
         let venues =
             BTreeSet::from_iter(exchanges.iter().map(|exchange| &exchange.venue).chain(all_logged.keys()));
 

@@ -89,7 +89,7 @@ impl Controller {
         }
 
         let state = self.0.replica.local();
-        let is_reconciled = state.trading().is_reconciled(&handle.account, term);
+        let is_reconciled = state.trading().controls().is_reconciled(&handle.account, term);
         let logged_block = state.trading().account_block(&handle.account);
         drop(state);
 

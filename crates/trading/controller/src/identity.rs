@@ -78,14 +78,14 @@ impl Controller {
     }
 
     fn logged_number(&self, handle: &AccountHandle) -> Option<AccountNumber> {
-        self.0.replica.local().trading().ledgers().number(&handle.account).cloned()
+        self.0.replica.local().trading().books().ledgers().number(&handle.account).cloned()
     }
 
     /// Returns the account of the desk for which the log has this number, at the venue of `handle`.
     fn name_with(&self, handle: &AccountHandle, number: &AccountNumber) -> Option<AccountId> {
         let state = self.0.replica.local();
         let trading = state.trading();
-        trading.ledgers().account_with(&trading.configuration, handle.venue(), number).cloned()
+        trading.books().ledgers().account_with(&trading.configuration, handle.venue(), number).cloned()
     }
 }
 

@@ -233,7 +233,7 @@ impl Leader<'_> {
                     None => Some(missing_key()),
                 };
 
-            let logged = trading.blocks_of(&account.id).and_then(|logged| logged.account.as_ref());
+            let logged = trading.controls().blocks_of(&account.id).and_then(|logged| logged.account.as_ref());
             if block.is_some() && block.as_ref() != logged {
                 actions.push(TradingAction::SetBlock {
                     account: account.id.clone(),

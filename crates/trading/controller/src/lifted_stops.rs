@@ -57,7 +57,7 @@ impl Controller {
 
     /// Returns the lifted stops of an account that could be placed again now, each with its delay.
     fn ready_stops(&self, handle: &AccountHandle, term: u64) -> Vec<(OrderId, LiftedStop, Duration)> {
-        let has_none = self.0.replica.local().trading().lifted_stops().is_empty();
+        let has_none = self.0.replica.local().trading().controls().lifted_stops().is_empty();
         if has_none || handle.exchange().admit(Purpose::Exit).is_err() {
             return Vec::new();
         }
@@ -65,7 +65,7 @@ impl Controller {
 
         let state = self.0.replica.local();
         let mut ready = Vec::new();
-        for (stop, lifted) in state.trading().lifted_stops() {
+        for (stop, lifted) in state.trading().controls().lifted_stops() {
             if lifted.position.account == handle.account
                 && let Some(delay) = delay(&state, *stop, lifted, present)
                 && kill_switch::reasons_against_reinstating(state.desk(), &lifted.position, present)

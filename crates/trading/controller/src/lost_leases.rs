@@ -71,7 +71,7 @@ impl LostLeases {
             }
 
             // A loss without a timer in the log counts from the round that first sees it.
-            let timer = state.trading().lease_loss(&strategy.id);
+            let timer = state.trading().controls().lease_loss(&strategy.id);
             let is_lost = match timer {
                 Some(timer) => timer.grant.is_none(),
                 None => bots::has_lost_lease(state.desk(), strategy),

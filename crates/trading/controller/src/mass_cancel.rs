@@ -189,7 +189,7 @@ impl StageRecorder<'_> {
         let state = self.controller.0.replica.local();
 
         let mut reached = Vec::new();
-        for (subject, mass_cancel) in state.trading().mass_cancels() {
+        for (subject, mass_cancel) in state.trading().controls().mass_cancels() {
             let is_sending =
                 placing.iter().any(|order| mass_cancel.open.values().any(|open| open.contains(order)));
             // After a restore the exchange can have orders that the log has lost. `Canceled` waits until the
@@ -218,7 +218,7 @@ impl Controller {
     pub(crate) fn pending_flattens(&self) -> Vec<(Subject, AccountId)> {
         let state = self.0.replica.local();
         let mut pending = Vec::new();
-        for (subject, mass_cancel) in state.trading().mass_cancels() {
+        for (subject, mass_cancel) in state.trading().controls().mass_cancels() {
             let Some(flatten) = &mass_cancel.flatten else { continue };
             pending.extend(flatten.pending.iter().map(|account| (subject.clone(), account.clone())));
         }
@@ -229,7 +229,7 @@ impl Controller {
 /// Returns the orders of an account that a kill switch must cancel.
 fn killed_orders<'a>(state: &'a State, account: &AccountId) -> Vec<&'a Order> {
     let mut orders: Vec<&Order> = Vec::new();
-    for mass_cancel in state.trading().mass_cancels().values() {
+    for mass_cancel in state.trading().controls().mass_cancels().values() {
         let Some(open) = mass_cancel.open.get(account) else { continue };
         for id in open {
             if let Some(order) = state.orders().get(*id) {

@@ -264,7 +264,7 @@ impl Controller {
     /// pass.
     fn overdue_list(&self, handle: &AccountHandle, failure: Option<String>) -> Option<String> {
         let state = self.0.replica.local();
-        let (list, _) = state.trading().journal_of(&handle.account)?.overdue_lists().next()?;
+        let (list, _) = state.trading().books().journal_of(&handle.account)?.overdue_lists().next()?;
         Some(format!("{list}: {}", failure.as_deref().unwrap_or("the passes wait for request weight")))
     }
 
@@ -307,7 +307,7 @@ impl Controller {
     fn incomplete_flattens(&self) -> Vec<Note> {
         let state = self.0.replica.local();
         let mut notes: Vec<Note> = Vec::new();
-        for subject in state.trading().mass_cancels().keys() {
+        for subject in state.trading().controls().mass_cancels().keys() {
             for (account, Residual { symbol, position_side, quantity, cause, kind }) in
                 kill_switch::open_residuals(state.desk(), subject)
             {
@@ -378,7 +378,7 @@ impl Controller {
         // is unknown. An account gets one warning for as long as such orders are open or have left a
         // position.
         let mut accounts = BTreeSet::new();
-        for key in trading.positions().keys().chain(state.desk().exposures.positions()) {
+        for key in trading.figures().positions().keys().chain(state.desk().exposures.positions()) {
             if key.holder == Holder::Restored
                 && (!trading.quantity(key).is_zero() || state.desk().exposures.own(key).orders > 0)
             {
@@ -394,7 +394,7 @@ impl Controller {
 
         // On futures, restored orders count for the owner of their symbol, so the search above misses them. A
         // stop that its bot cannot cancel would close the next position.
-        for account in trading.futures().keys().filter(|account| !accounts.contains(account)) {
+        for account in trading.books().futures().keys().filter(|account| !accounts.contains(account)) {
             if state.orders().restored(account).next().is_some() {
                 let what = format!(
                     "account {account} has open orders from after the backup, which belong to no bot"

@@ -73,8 +73,9 @@ impl PriceGap {
 
         // A desk can list symbols that have never traded. Their lack of a price matters only once there is a
         // position.
-        let held = trading.positions().keys().filter(|key| is_under_priced_limit(trading, account, key));
-        let fees = trading.unpriced_fees().keys();
+        let held =
+            trading.figures().positions().keys().filter(|key| is_under_priced_limit(trading, account, key));
+        let fees = trading.figures().unpriced_fees().keys();
         let fees = fees.filter(|(key, _)| key.account == account.id && has_loss_limit(trading, key));
 
         let of_fees = fees.flat_map(|(key, asset)| trading.symbols_of_fee(key, asset));
@@ -86,7 +87,7 @@ impl PriceGap {
 
 /// Returns whether a limit checks the new orders of an account by price, or values one of its positions.
 pub(crate) fn needs_prices(trading: &Trading, account: &Account) -> bool {
-    let mut positions = trading.positions().keys();
+    let mut positions = trading.figures().positions().keys();
     checks_orders_by_price(trading, account)
         || positions.any(|key| is_under_priced_limit(trading, account, key))
 }

@@ -70,7 +70,8 @@ impl Controller {
         let needed = self.price_tolerances(exchange);
         let price_gap = exchange.price_gap.lock().clone();
         let state = self.0.replica.local();
-        let is_logged = |symbol: &Symbol| state.trading().logged_price(&exchange.venue, symbol).is_some();
+        let is_logged =
+            |symbol: &Symbol| state.trading().figures().logged_price(&exchange.venue, symbol).is_some();
         needed.keys().any(|symbol| !is_logged(symbol) && price_gap.lacks(symbol, term).is_none())
     }
 
@@ -192,14 +193,14 @@ pub(crate) fn fee_symbols(state: &State, venue: &VenueId) -> BTreeSet<Symbol> {
 pub(crate) fn symbols_with_positions(state: &State, venue: &VenueId) -> BTreeSet<Symbol> {
     let mut symbols = BTreeSet::new();
     let trading = state.trading();
-    for position in trading.positions().keys() {
+    for position in trading.figures().positions().keys() {
         if trading.configuration.account(&position.account).is_some_and(|account| account.venue == *venue) {
             symbols.insert(position.symbol.clone());
         }
     }
 
     // An accepted finding is booked at the market price, although the log may have no position before.
-    for (account, books) in trading.futures() {
+    for (account, books) in trading.books().futures() {
         if trading.configuration.account(account).is_some_and(|account| account.venue == *venue) {
             symbols.extend(books.findings.values().map(|finding| finding.symbol.clone()));
         }

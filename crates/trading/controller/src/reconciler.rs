@@ -154,6 +154,7 @@ impl Controller {
                 .replica
                 .local()
                 .trading()
+                .books()
                 .balances_of(&handle.account)
                 .map(BookedTransfers::taken_over);
             let reconciler = &Reconciler {

@@ -22,9 +22,10 @@ impl Controller {
             let (journal, is_recovering) = {
                 let state = self.0.replica.local();
                 let trading = state.trading();
-                let unpriced_fees = trading.unpriced_fees().len();
-                let journal = (trading.last_entry_number(), trading.configuration.revision(), unpriced_fees);
-                (is_searchable(&state, term).then_some(journal), trading.is_recovering())
+                let unpriced_fees = trading.figures().unpriced_fees().len();
+                let journal =
+                    (trading.books().last_entry_number(), trading.configuration.revision(), unpriced_fees);
+                (is_searchable(&state, term).then_some(journal), trading.controls().is_recovering())
             };
 
             if journal.is_some() && journal != searched && self.search_restored_losses().await {
@@ -40,11 +41,11 @@ impl Controller {
             let state = self.0.replica.local();
             (state.trading().clone(), JournalExtent::of(&state))
         };
-        let day = trading.day();
+        let day = trading.figures().day();
         let period = trading.configuration.start_of(day)..i64::MAX;
 
         let mut entries = Vec::new();
-        for account in trading.journals().keys() {
+        for account in trading.books().journals().keys() {
             match self.0.replica.archive().entries(&extent, account, period.clone(), |_| true).await {
                 Ok(found) => entries.extend(found.into_iter().map(|(_, entry)| entry)),
                 Err(error) => {
@@ -59,7 +60,8 @@ impl Controller {
         for (key, loss) in lows::restored_losses(&trading, &entries) {
             let has_limit =
                 trading.configuration.limits(&key.limit).is_some_and(|it| it.daily_loss_max.is_some());
-            let lowest = trading.day_profits().get(&key).map(|profit| profit.lowest).unwrap_or_default();
+            let lowest =
+                trading.figures().day_profits().get(&key).map(|profit| profit.lowest).unwrap_or_default();
             if has_limit && loss.negated() < lowest {
                 actions.push(TradingAction::RecordLoss { key, day, loss });
             }
@@ -71,12 +73,14 @@ impl Controller {
 /// Returns whether a restore or a recovery was on this trading day, and the trades of all accounts are read.
 fn is_searchable(state: &State, term: u64) -> bool {
     let trading = state.trading();
-    let mut restores = trading.journals().values().flat_map(|books| books.restores.values());
-    let is_of_today = restores.any(|restore| trading.configuration.day_at(restore.wall_ms) == trading.day());
+    let mut restores = trading.books().journals().values().flat_map(|books| books.restores.values());
+    let is_of_today =
+        restores.any(|restore| trading.configuration.day_at(restore.wall_ms) == trading.figures().day());
 
     let is_read = |account| {
-        let mut blocks = trading.blocks_of(account).into_iter().flat_map(|it| it.symbols.values());
-        trading.is_reconciled(account, term) && blocks.all(|block| block.cause != BlockCause::Unread)
+        let mut blocks = trading.controls().blocks_of(account).into_iter().flat_map(|it| it.symbols.values());
+        trading.controls().is_reconciled(account, term)
+            && blocks.all(|block| block.cause != BlockCause::Unread)
     };
     let followed = trading.configuration.accounts().filter(|account| account.is_followed());
     state.level() >= level::WHOLE_LOSSES && is_of_today && followed.map(|account| &account.id).all(is_read)

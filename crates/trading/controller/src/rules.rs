@@ -64,7 +64,7 @@ fn has_halted_position(state: &State, exchange: &SharedExchange) -> bool {
     let is_halted = |symbol| rules.get(symbol).into_iter().flatten().any(|rules| rules.halted.is_some());
 
     let trading = state.trading();
-    trading.positions().keys().any(|key| {
+    trading.figures().positions().keys().any(|key| {
         is_halted(&key.symbol)
             && trading.configuration.venue_of(&key.account).is_some_and(|venue| venue.id == exchange.venue)
             && !state.desk().is_dust(key, trading.held(key).absolute())

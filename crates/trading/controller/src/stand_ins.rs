@@ -85,7 +85,7 @@ impl StandIns<'_> {
     fn pause_ends_before_proof(&self) -> bool {
         let state = self.controller.0.replica.local();
         let Some(account) = state.trading().configuration.account(&self.handle.account) else { return false };
-        let breaker = state.trading().breaker(&account.venue).filter(|it| it.phase == Phase::Open);
+        let breaker = state.trading().controls().breaker(&account.venue).filter(|it| it.phase == Phase::Open);
 
         let adapter = &self.handle.adapter;
         let proof = Duration::from_millis(account.window_ms) + adapter.engine_delay() + adapter.read_lag();

@@ -85,7 +85,7 @@ impl Admin {
         let configuration = &state.trading().configuration;
         let has_accounts = configuration.accounts().next().is_some();
         let day = configuration.day_at(wall_ms);
-        (has_accounts && day > state.trading().day()).then_some(day)
+        (has_accounts && day > state.trading().figures().day()).then_some(day)
     }
 }
 

@@ -44,7 +44,7 @@ pub trait JournalReader: Send + 'static {
 impl JournalExtent {
     pub fn of(state: &State) -> Self {
         Self {
-            spans: state.trading().journal_spans().clone(),
+            spans: state.trading().books().journal_spans().clone(),
             open_file: state.history().sealed_count() + 1,
             tail: state.history().tail().iter().filter_map(entries_of).collect(),
         }

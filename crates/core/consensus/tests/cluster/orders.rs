@@ -357,7 +357,7 @@ async fn trading_day_begins_once_at_midnight() {
     // The offset puts the desk's midnight less than a minute ahead.
     let minutes_since_midnight = 22 * 60 + 13;
     configure(&cluster, leader, draft(MINUTES_OF_A_DAY - 1 - minutes_since_midnight)).await;
-    let day = |at| cluster.replica(at).local().trading().day();
+    let day = |at| cluster.replica(at).local().trading().figures().day();
     let until = async |expected: Day| {
         while day(leader) != expected {
             sleep(Duration::from_millis(100)).await;
@@ -389,7 +389,7 @@ async fn trading_day_follows_majority_of_clocks() {
     configure(&cluster, leader, draft(0)).await;
     let day_after_survey = async |cluster: &Cluster| {
         sleep(2 * consensus::limits::SURVEY_INTERVAL).await;
-        cluster.replica(leader).local().trading().day().0
+        cluster.replica(leader).local().trading().figures().day().0
     };
     let first = day_after_survey(&cluster).await;
 

@@ -72,7 +72,7 @@ async fn recovered_survivor_grants_greater_tokens() {
     sleep(Duration::from_millis(TTL_MS)).await;
     let (granted, next) = acquire(&cluster, 2, "b").await;
     assert!(granted && next.epoch() > token.epoch(), "{next} after {token}");
-    assert!(cluster.replica(2).local().trading().switches().kills.contains_key(&Subject::All));
+    assert!(cluster.replica(2).local().trading().controls().switches().kills.contains_key(&Subject::All));
     assert!(cluster.recover(2).await.is_err(), "it is alone already");
 }
 

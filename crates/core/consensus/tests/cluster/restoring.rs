@@ -99,7 +99,9 @@ async fn restored_group_fences_the_lost_one() {
     sleep(Duration::from_millis(TTL_MS)).await;
     let (granted, next) = acquire(&cluster, leader, "b").await;
     assert!(granted && next.epoch().get() == 3, "{next} after {token}");
-    assert!(cluster.replica(leader).local().trading().switches().kills.contains_key(&Subject::All));
+    assert!(
+        cluster.replica(leader).local().trading().controls().switches().kills.contains_key(&Subject::All)
+    );
 
     // No node takes itself for a member of the lost group that has lost its log.
     sleep(Duration::from_secs(20)).await;

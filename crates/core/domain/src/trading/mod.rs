@@ -66,7 +66,7 @@ mod old_fees;
 pub mod position;
 pub mod profit;
 pub mod protection;
-mod questions;
+pub mod questions;
 pub mod rate;
 pub mod reconciled;
 pub mod records;

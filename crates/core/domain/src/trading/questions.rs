@@ -1,5 +1,5 @@
-//! The questions that other crates ask about the trading records. Only `domain` knows which record has the
-//! answer. A question with rules of its own is beside those rules, such as [`Trading::quantity`].
+//! The questions that other crates ask about the trading records, by topic. Only `domain` knows which record
+//! has the answer. A question with rules of its own is beside those rules, such as [`Trading::quantity`].
 
 use std::collections::BTreeMap;
 
@@ -22,153 +22,176 @@ use crate::orders::id::OrderId;
 use crate::{AccountId, Asset, OrderKey, StrategyId, Symbol, VenueId};
 
 /// Positions, profits and prices.
+#[derive(Clone, Copy)]
+pub struct Figures<'a>(&'a Trading);
+
+/// The books of the accounts that the leader follows. An account has none before its first comparison.
+#[derive(Clone, Copy)]
+pub struct AccountBooks<'a>(&'a Trading);
+
+/// The causes that stop trading.
+#[derive(Clone, Copy)]
+pub struct Controls<'a>(&'a Trading);
+
 impl Trading {
-    pub fn day(&self) -> Day {
-        self.counters.day
+    pub fn figures(&self) -> Figures<'_> {
+        Figures(self)
+    }
+
+    pub fn books(&self) -> AccountBooks<'_> {
+        AccountBooks(self)
+    }
+
+    pub fn controls(&self) -> Controls<'_> {
+        Controls(self)
+    }
+}
+
+impl<'a> Figures<'a> {
+    pub fn day(self) -> Day {
+        self.0.counters.day
     }
 
     /// Returns the sum of a position's fills and adjustments, before fees.
-    pub fn position(&self, key: &PositionKey) -> Total {
-        self.counters.position(key)
+    pub fn position(self, key: &PositionKey) -> Total {
+        self.0.counters.position(key)
     }
 
     /// Returns [`Self::position`] wherever it is not zero.
-    pub fn positions(&self) -> &BTreeMap<PositionKey, Total> {
-        &self.counters.positions
+    pub fn positions(self) -> &'a BTreeMap<PositionKey, Total> {
+        &self.0.counters.positions
     }
 
     /// Returns the cost and the fees of each position that has a price, open or closed.
-    pub fn position_sums(&self) -> &BTreeMap<PositionKey, PositionSums> {
-        &self.profits.sums
+    pub fn position_sums(self) -> &'a BTreeMap<PositionKey, PositionSums> {
+        &self.0.profits.sums
     }
 
     /// Returns whether the stops of a position sell more than is left of it.
-    pub fn is_oversold(&self, key: &PositionKey) -> bool {
-        self.protection.oversold.contains(key)
+    pub fn is_oversold(self, key: &PositionKey) -> bool {
+        self.0.protection.oversold.contains(key)
     }
 
-    pub fn day_notional(&self, limit: &LimitKey, quote: &Asset) -> Total {
-        self.counters.notional(limit, quote)
+    pub fn day_notional(self, limit: &LimitKey, quote: &Asset) -> Total {
+        self.0.counters.notional(limit, quote)
     }
 
-    pub fn day_profits(&self) -> &BTreeMap<NotionalKey, DayProfit> {
-        &self.profits.today
+    pub fn day_profits(self) -> &'a BTreeMap<NotionalKey, DayProfit> {
+        &self.0.profits.today
     }
 
     /// Returns today's fees in a third asset that has no price yet.
-    pub fn unpriced_fees(&self) -> &BTreeMap<(PositionKey, Asset), Total> {
-        &self.profits.unpriced_fees
+    pub fn unpriced_fees(self) -> &'a BTreeMap<(PositionKey, Asset), Total> {
+        &self.0.profits.unpriced_fees
     }
 
     /// Returns the last market price that the log has, however old it is.
-    pub fn logged_price(&self, venue: &VenueId, symbol: &Symbol) -> Option<MarketPrice> {
-        self.market_prices.0.get(&(venue.clone(), symbol.clone())).copied()
+    pub fn logged_price(self, venue: &VenueId, symbol: &Symbol) -> Option<MarketPrice> {
+        self.0.market_prices.0.get(&(venue.clone(), symbol.clone())).copied()
     }
 }
 
-/// The books of the accounts that the leader follows. An account has none before its first comparison.
-impl Trading {
-    pub fn balances(&self) -> &BTreeMap<AccountId, Balances> {
-        &self.balances
+impl<'a> AccountBooks<'a> {
+    pub fn balances(self) -> &'a BTreeMap<AccountId, Balances> {
+        &self.0.balances
     }
 
-    pub fn balances_of(&self, account: &AccountId) -> Option<&Balances> {
-        self.balances.get(account)
+    pub fn balances_of(self, account: &AccountId) -> Option<&'a Balances> {
+        self.0.balances.get(account)
     }
 
-    pub fn futures(&self) -> &BTreeMap<AccountId, FuturesBooks> {
-        &self.futures
+    pub fn futures(self) -> &'a BTreeMap<AccountId, FuturesBooks> {
+        &self.0.futures
     }
 
-    pub fn futures_of(&self, account: &AccountId) -> Option<&FuturesBooks> {
-        self.futures.get(account)
+    pub fn futures_of(self, account: &AccountId) -> Option<&'a FuturesBooks> {
+        self.0.futures.get(account)
     }
 
-    pub fn journals(&self) -> &BTreeMap<AccountId, Books> {
-        &self.journal.books
+    pub fn journals(self) -> &'a BTreeMap<AccountId, Books> {
+        &self.0.journal.books
     }
 
-    pub fn journal_of(&self, account: &AccountId) -> Option<&Books> {
-        self.journal.books.get(account)
+    pub fn journal_of(self, account: &AccountId) -> Option<&'a Books> {
+        self.0.journal.books.get(account)
     }
 
-    pub fn ledgers(&self) -> &Ledgers {
-        &self.ledgers
+    pub fn ledgers(self) -> &'a Ledgers {
+        &self.0.ledgers
     }
 
     /// Returns the number of the journal's last entry. It rises with every change of the books.
-    pub fn last_entry_number(&self) -> u64 {
-        self.journal.last_number
+    pub fn last_entry_number(self) -> u64 {
+        self.0.journal.last_number
     }
 
-    pub fn journal_spans(&self) -> &Spans {
-        &self.journal.spans
+    pub fn journal_spans(self) -> &'a Spans {
+        &self.0.journal.spans
     }
 
     /// Returns the adjustment of a position that was made under an idempotency key.
-    pub fn last_adjustment(&self, key: &OrderKey) -> Option<&KeyedAdjustment> {
-        self.journal.adjustments.get(key)
+    pub fn last_adjustment(self, key: &OrderKey) -> Option<&'a KeyedAdjustment> {
+        self.0.journal.adjustments.get(key)
     }
 }
 
-/// The causes that stop trading.
-impl Trading {
+impl<'a> Controls<'a> {
     /// Returns all that operators have set.
-    pub fn switches(&self) -> &Switches {
-        &self.switches
+    pub fn switches(self) -> &'a Switches {
+        &self.0.switches
     }
 
     /// Returns whether the halt after a restore or a recovery still lasts.
-    pub fn is_recovering(&self) -> bool {
-        self.switches.is_recovering
+    pub fn is_recovering(self) -> bool {
+        self.0.switches.is_recovering
     }
 
-    pub fn mass_cancels(&self) -> &BTreeMap<Subject, MassCancel> {
-        &self.switches.mass_cancels
+    pub fn mass_cancels(self) -> &'a BTreeMap<Subject, MassCancel> {
+        &self.0.switches.mass_cancels
     }
 
-    pub fn mass_cancel(&self, subject: &Subject) -> Option<&MassCancel> {
-        self.switches.mass_cancels.get(subject)
+    pub fn mass_cancel(self, subject: &Subject) -> Option<&'a MassCancel> {
+        self.0.switches.mass_cancels.get(subject)
     }
 
     /// Returns the stops that a flatten has canceled in order to sell their coins.
-    pub fn lifted_stops(&self) -> &BTreeMap<OrderId, LiftedStop> {
-        &self.switches.lifted_stops
+    pub fn lifted_stops(self) -> &'a BTreeMap<OrderId, LiftedStop> {
+        &self.0.switches.lifted_stops
     }
 
     /// Returns the circuit breakers that have changed their phase by themselves since their last reset.
-    pub fn breakers(&self) -> &BTreeMap<VenueId, Breaker> {
-        &self.breakers
+    pub fn breakers(self) -> &'a BTreeMap<VenueId, Breaker> {
+        &self.0.breakers
     }
 
-    pub fn breaker(&self, venue: &VenueId) -> Option<&Breaker> {
-        self.breakers.get(venue)
+    pub fn breaker(self, venue: &VenueId) -> Option<&'a Breaker> {
+        self.0.breakers.get(venue)
     }
 
-    pub fn direct_breaker(&self, account: &AccountId) -> Option<&DirectBreaker> {
-        self.direct_breakers.get(account)
+    pub fn direct_breaker(self, account: &AccountId) -> Option<&'a DirectBreaker> {
+        self.0.direct_breakers.get(account)
     }
 
     /// Returns whether the leader of `term` has opened an account.
-    pub fn is_reconciled(&self, account: &AccountId, term: u64) -> bool {
-        self.reconciled.is_in(account, term)
+    pub fn is_reconciled(self, account: &AccountId, term: u64) -> bool {
+        self.0.reconciled.is_in(account, term)
     }
 
-    pub fn blocks_of(&self, account: &AccountId) -> Option<&TradingBlocks> {
-        self.reconciled.blocks.get(account)
+    pub fn blocks_of(self, account: &AccountId) -> Option<&'a TradingBlocks> {
+        self.0.reconciled.blocks.get(account)
     }
 
     /// Returns the symbols of each venue that lack a price, or whose assets the desk misnames.
-    pub fn gaps(&self) -> &BTreeMap<VenueId, Gaps> {
-        &self.reconciled.gaps
+    pub fn gaps(self) -> &'a BTreeMap<VenueId, Gaps> {
+        &self.0.reconciled.gaps
     }
 
     /// Returns the kinds of an account's orders that keep failing. `None` stands for all kinds.
-    pub fn failure_halts(&self, account: &AccountId) -> Vec<(Option<&OrderKind>, &Streak)> {
-        self.failures.halts(account)
+    pub fn failure_halts(self, account: &AccountId) -> Vec<(Option<&'a OrderKind>, &'a Streak)> {
+        self.0.failures.halts(account)
     }
 
-    pub fn lease_loss(&self, strategy: &StrategyId) -> Option<&LeaseLoss> {
-        self.lease_losses.get(strategy)
+    pub fn lease_loss(self, strategy: &StrategyId) -> Option<&'a LeaseLoss> {
+        self.0.lease_losses.get(strategy)
     }
 }

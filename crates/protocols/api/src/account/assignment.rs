@@ -83,13 +83,13 @@ pub(super) fn preview(
         )));
     }
 
-    let sums = trading.position_sums().get(&source);
+    let sums = trading.figures().position_sums().get(&source);
     let (quantity, profit) = match selection {
         Some(selection) => {
             (selection.lot(instrument).quantity, sums.map(|sums| selection.profit(instrument, sums.price)))
         }
         None => {
-            let before_fees = trading.position(&source);
+            let before_fees = trading.figures().position(&source);
             (trading.quantity(&source), sums.map(|sums| sums.profit(before_fees, instrument)))
         }
     };

@@ -10,8 +10,10 @@ use super::finding;
 
 pub(super) fn list(trading: &Trading, accounts: &[&AccountId], wall_ms: i64) -> v1::BalancesResponse {
     let mut shown = v1::BalancesResponse::default();
-    for (account, balances) in trading.balances().iter().filter(|(account, _)| accounts.contains(account)) {
-        let books = trading.journal_of(account);
+    for (account, balances) in
+        trading.books().balances().iter().filter(|(account, _)| accounts.contains(account))
+    {
+        let books = trading.books().journal_of(account);
         let compared = books.and_then(|books| books.compared.as_ref());
         let is_stale = compared.is_some_and(|compared| compared.is_stale(wall_ms));
         shown.balances.extend(balances_of(account, balances, is_stale));
@@ -26,7 +28,7 @@ pub(super) fn list(trading: &Trading, accounts: &[&AccountId], wall_ms: i64) -> 
 
     for account in accounts {
         shown.findings.extend(finding::of_account(trading, account));
-        let margins = trading.futures_of(account).map(|books| &books.margins);
+        let margins = trading.books().futures_of(account).map(|books| &books.margins);
         shown.margins.extend(margins.into_iter().flat_map(|margins| margins_of(account, margins)));
     }
     shown

@@ -47,8 +47,8 @@ pub(super) async fn position_keys(replica: &Replica, read_scope: &ReadScope) -> 
     let with_orders: Vec<_> = replica.local().desk().exposures.positions().cloned().collect();
 
     let mut keys = BTreeSet::from_iter(with_orders);
-    keys.extend(keys_of(replica, |trading| trading.position_sums()).await);
-    keys.extend(keys_of(replica, |trading| trading.positions()).await);
+    keys.extend(keys_of(replica, |trading| trading.figures().position_sums()).await);
+    keys.extend(keys_of(replica, |trading| trading.figures().positions()).await);
     keys.into_iter().filter(|key| read_scope.has_account(&key.account)).collect()
 }
 
@@ -98,7 +98,7 @@ impl DeskFigures {
         visit_all(replica, &symbols, |state, holders| figures.add_symbol(state, holders)).await;
 
         // One lock covers the day and its profits, so that they belong together at midnight too.
-        let mut day_keys = keys_of(replica, |trading| trading.day_profits()).await;
+        let mut day_keys = keys_of(replica, |trading| trading.figures().day_profits()).await;
         // The row without a symbol is an owner's sum over all symbols.
         day_keys.retain(|key| key.limit.symbol.is_none());
         figures.add_today(replica.local().trading(), day_keys);
@@ -127,9 +127,9 @@ impl DeskFigures {
 
     /// Sets the trading day, and today's profit for each of the keys.
     fn add_today(&mut self, trading: &Trading, keys: Vec<NotionalKey>) {
-        self.day = trading.day();
+        self.day = trading.figures().day();
         for key in keys {
-            let Some(profit) = trading.day_profits().get(&key) else { continue };
+            let Some(profit) = trading.figures().day_profits().get(&key) else { continue };
             self.of(key.limit.owner, &key.quote).profit_today = profit.now;
         }
     }
@@ -158,7 +158,7 @@ impl Figures {
             let held = trading.quantity(key);
             quantity = quantity.plus(held);
 
-            let sums = trading.position_sums().get(key);
+            let sums = trading.figures().position_sums().get(key);
             if let Some(sums) = sums {
                 self.add_fees(&sums.fees);
             }
@@ -169,7 +169,7 @@ impl Figures {
                 continue;
             };
 
-            let profit = sums.profit(trading.position(key), instrument);
+            let profit = sums.profit(trading.figures().position(key), instrument);
             self.profit_total = self.profit_total.plus(profit);
             value = value.plus(held.times(sums.price).times(instrument.contract_size));
 
@@ -186,7 +186,7 @@ impl Figures {
 
         // The leader keeps no price current for a closed position, of which only the fees in its base asset
         // remain.
-        let is_open = holders.iter().any(|key| !trading.position(key).is_zero());
+        let is_open = holders.iter().any(|key| !trading.figures().position(key).is_zero());
         self.is_outdated |= is_open && !has_current_price(state, &holders[0]);
     }
 

@@ -18,7 +18,8 @@ use super::position::name;
 use crate::order::enums::position_side_to_wire;
 
 pub(crate) fn all(trading: &Trading) -> Vec<v1::Finding> {
-    let accounts: BTreeSet<&AccountId> = trading.balances().keys().chain(trading.futures().keys()).collect();
+    let accounts: BTreeSet<&AccountId> =
+        trading.books().balances().keys().chain(trading.books().futures().keys()).collect();
     accounts.into_iter().flat_map(|account| of_account(trading, account)).collect()
 }
 
@@ -27,14 +28,15 @@ pub(super) fn of_account(trading: &Trading, account: &AccountId) -> Vec<v1::Find
     // The account's setting decides how a differing balance restricts trading.
     let effect =
         trading.configuration.account(account).map(|account| account.on_difference).unwrap_or_default();
-    let of_balances = trading.balances_of(account).into_iter().flat_map(|balances| &balances.findings);
+    let of_balances =
+        trading.books().balances_of(account).into_iter().flat_map(|balances| &balances.findings);
     let of_balances = of_balances
         .map(|(asset, finding)| v1::Finding { effect: effect.to_string(), ..of_balance(asset, finding) });
 
-    let of_symbols = trading.futures_of(account).into_iter().flat_map(|books| &books.findings);
+    let of_symbols = trading.books().futures_of(account).into_iter().flat_map(|books| &books.findings);
     let of_symbols = of_symbols.map(|(id, finding)| of_symbol(*id, finding));
 
-    let lists = trading.journal_of(account).into_iter().flat_map(|books| &books.lists);
+    let lists = trading.books().journal_of(account).into_iter().flat_map(|books| &books.lists);
     let of_lists = lists.filter_map(|(list, progress)| Some(of_list(list, progress.doubt?)));
 
     of_balances

@@ -109,7 +109,7 @@ fn followed<'a>(state: &'a State, wanted: Option<&AccountId>) -> Result<Vec<&'a 
 /// Returns the books of an account, or the reason why it has none.
 fn books_of<'a>(state: &'a State, account: &AccountId) -> Result<&'a Books, Status> {
     followed(state, Some(account))?;
-    state.trading().journal_of(account).ok_or_else(|| {
+    state.trading().books().journal_of(account).ok_or_else(|| {
         let message = format!("account {account} has no journal before its first comparison with its exchange; see tenure status");
         Reason::Refused.status(message)
     })

@@ -187,7 +187,7 @@ pub(super) fn audit_subject(
 
 /// Returns the refusal for an adjustment under the idempotency key of another one.
 pub(super) fn taken_key(state: &State, key: &OrderKey, adjustment: &Adjustment) -> Option<Status> {
-    let first = state.trading().last_adjustment(key)?;
+    let first = state.trading().books().last_adjustment(key)?;
     (first.payload != adjustment.payload()).then(|| {
         Reason::DuplicateKey.status(format!("key: {key} belongs to another adjustment; use a new key"))
     })

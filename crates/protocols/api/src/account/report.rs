@@ -32,12 +32,12 @@ pub(super) fn of(state: &State, term: u64, wall_ms: i64, accounts: &[&AccountId]
     let problems = status::risk_problems(state.desk(), wall_ms);
 
     let report = |account: &&AccountId| {
-        let books = state.trading().journal_of(account);
+        let books = state.trading().books().journal_of(account);
         let gateway = gateways.iter().find(|gateway| gateway.id == **account);
         let mut discrepancies = gateway.map(blocks).unwrap_or_default();
         discrepancies.extend(unresolved(state, account, present));
         discrepancies.extend(findings(state, account));
-        discrepancies.extend(totals(state.trading().balances_of(account), books, wall_ms));
+        discrepancies.extend(totals(state.trading().books().balances_of(account), books, wall_ms));
         discrepancies.extend(books.and_then(overdue_lists));
         discrepancies.extend(missing_coins(&problems, account));
         discrepancies.extend(settings(state, account));
@@ -159,7 +159,7 @@ fn findings(state: &State, account: &AccountId) -> impl Iterator<Item = v1::Disc
 fn settings(state: &State, account: &AccountId) -> Option<v1::Discrepancy> {
     let trading = state.trading();
     let differences =
-        named(trading.futures_of(account)?.setting_differences.values().map(|text| text.as_str()))?;
+        named(trading.books().futures_of(account)?.setting_differences.values().map(|text| text.as_str()))?;
     let venue = &trading.configuration.account(account)?.venue;
     Some(line("settings", differences, &format!("tenure venue configure {venue} --account {account}")))
 }
@@ -264,7 +264,7 @@ fn way_to_assign(trading: &Trading, key: &PositionKey, from: &str) -> String {
     }
 
     // An adjustment would give every bot the average price of all, and so hide the loss of one.
-    let books = trading.journal_of(&key.account);
+    let books = trading.books().journal_of(&key.account);
     if key.holder == Holder::Restored && books.is_some_and(|books| books.unassigned.contains_key(key)) {
         return way_to_split(key);
     }

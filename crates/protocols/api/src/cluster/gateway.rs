@@ -36,7 +36,8 @@ fn gateway_to_wire(account: GatewayAccount) -> v1::GatewayAccount {
 /// The leader follows only a watched one.
 fn direct_to_wire(state: &State, direct: &Account, present: TermAndTime) -> Option<v1::GatewayAccount> {
     // A reconciliation counts only for the term in which it was made.
-    let reconciled = !direct.reconciliation || state.trading().is_reconciled(&direct.id, present.term);
+    let reconciled =
+        !direct.reconciliation || state.trading().controls().is_reconciled(&direct.id, present.term);
     let unresolved =
         if direct.watch { status::count_unresolved(state.desk(), &direct.id, present) } else { 0 };
     if reconciled && unresolved == 0 {

@@ -46,7 +46,7 @@ impl Cluster {
         // The state of trading, from the log.
         let (accounts, findings, breakers, (kill_switches, modes), risk_notes, upgrade_effects) = {
             let state = self.replica.local();
-            let switches = state.trading().switches();
+            let switches = state.trading().controls().switches();
             (
                 gateway_accounts(&state, status.term),
                 finding::all(state.trading()),

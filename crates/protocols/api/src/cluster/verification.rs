@@ -12,12 +12,12 @@ pub(super) fn delays(trading: &Trading, period: &Range<i64>, now_ms: i64) -> Vec
     let days = trading.configuration.day_at(period.start)..=trading.configuration.day_at(period.end);
 
     let mut rows = Vec::new();
-    for (account, books) in trading.journals() {
+    for (account, books) in trading.books().journals() {
         let ended = books.delays.range(days.clone()).map(|(_, delay)| *delay);
         let (mut within, outside): (Vec<_>, Vec<_>) = ended.partition(|delay| period.contains(&delay.to_ms));
         within.extend(books.present_delay(period.end.min(now_ms)));
 
-        let followed_ms = trading.balances_of(account).map_or(books.opened_ms, |it| it.opened_ms);
+        let followed_ms = trading.books().balances_of(account).map_or(books.opened_ms, |it| it.opened_ms);
         rows.push(v1::VerificationDelays {
             account: account.to_string(),
             longest_ms: longest_ms(&within),

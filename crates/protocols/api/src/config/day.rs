@@ -22,8 +22,9 @@ impl Config {
         let reason = require_reason(reason)?;
 
         let wall_ms = (self.wall_ms)();
-        let (header, (logged_day, ahead)) =
-            self.read(|state| (state.trading().day(), status::day_ahead(state.desk(), wall_ms))).await?;
+        let (header, (logged_day, ahead)) = self
+            .read(|state| (state.trading().figures().day(), status::day_ahead(state.desk(), wall_ms)))
+            .await?;
         // `day` is the trading day in the log, and `today` the one by this node's clock.
         let Some(RiskProblem::DayAhead { day, today }) = ahead else {
             return Ok(v1::SetDayResponse { header: Some(header), day: date(logged_day), changed: false });

@@ -91,7 +91,7 @@ impl Config {
         let engaged = Serial(header.serial);
         header.repeated
             && has_applied(&self.replica, engaged).await
-            && !self.replica.local().trading().switches().kills.contains_key(subject)
+            && !self.replica.local().trading().controls().switches().kills.contains_key(subject)
     }
 }
 

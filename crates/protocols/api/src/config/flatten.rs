@@ -168,7 +168,7 @@ pub(super) fn overshoots(state: &State, subject: &Subject) -> Vec<String> {
 /// Returns a warning if closing this much of a position takes the sum of all holders further from zero.
 fn overshoot(state: &State, key: &PositionKey, closed: Total) -> Option<String> {
     let PositionKey { account, symbol, .. } = key;
-    let holders = PositionKey::rows_in(state.trading().positions(), account, symbol);
+    let holders = PositionKey::rows_in(state.trading().figures().positions(), account, symbol);
     let before: Total = holders
         .filter(|(other, _)| other.position_side == key.position_side)
         .map(|(other, _)| state.trading().held(other))

@@ -22,7 +22,7 @@ pub(super) fn progress(state: &State, subject: &Subject) -> Option<v1::MassCance
         ref kept_stops,
         canceled_stops,
         ref flatten,
-    } = *state.trading().mass_cancel(subject)?;
+    } = *state.trading().controls().mass_cancel(subject)?;
 
     // The planted bug reports the end as soon as no order is being sent any more.
     let is_early = stage == Stage::Drained && planted::is_active(planted::Bug::DrainedIsCanceled);

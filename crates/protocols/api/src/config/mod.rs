@@ -342,7 +342,7 @@ impl ConfigService for Config {
             Mode::ReduceOnly | Mode::CancelOnly => reason,
         };
 
-        let before = self.replica.local().trading().switches().mode(&subject);
+        let before = self.replica.local().trading().controls().switches().mode(&subject);
         let audit = self.audit("mode set", format!("{subject} {before} → {mode}"), reason);
         let set = TradingAction::SetMode { subject, mode, audit };
         let (header, changed) = self.switch(&id, set).await?;
@@ -365,8 +365,13 @@ impl ConfigService for Config {
         let audit = self.audit(action, venue.to_string(), reason);
 
         // This is read before the reset: the breaker of an unreachable exchange opens again right after it.
-        let was_unreachable =
-            self.replica.local().trading().breaker(&venue).is_some_and(|breaker| breaker.is_unreachable());
+        let was_unreachable = self
+            .replica
+            .local()
+            .trading()
+            .controls()
+            .breaker(&venue)
+            .is_some_and(|breaker| breaker.is_unreachable());
         let set = TradingAction::SetBreaker { venue: venue.clone(), forced_open, audit };
         let (header, changed) = self.switch(&id, set).await?;
 

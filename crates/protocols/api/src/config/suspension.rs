@@ -122,7 +122,7 @@ impl Config {
 /// Returns the ordinary command on a kill switch that comes nearest to a freeze or a flatten. A freeze leaves
 /// a mass cancel as it is, because that can be a stricter one.
 fn plain_kill_switch(state: &State, subject: &Subject, flatten: bool, audit: Box<Audit>) -> TradingAction {
-    let has_mass_cancel = state.trading().mass_cancels().contains_key(subject);
+    let has_mass_cancel = state.trading().controls().mass_cancels().contains_key(subject);
     let subject = subject.clone();
 
     if flatten || !has_mass_cancel {
@@ -134,7 +134,7 @@ fn plain_kill_switch(state: &State, subject: &Subject, flatten: bool, audit: Box
 
 /// Counts the open entries of a scope; `None` unless a suspension cancels them.
 pub(super) fn open_entries(state: &State, subject: &Subject) -> Option<v1::OpenEntries> {
-    state.trading().switches().suspension(subject).cancels_entries.then(|| {
+    state.trading().controls().switches().suspension(subject).cancels_entries.then(|| {
         let entries = kill_switch::entries_in(state.desk(), subject);
         let open = entries.iter().filter(|order| state.desk().is_gateway_order(order)).count();
         v1::OpenEntries { open: open as u64, not_canceled: (entries.len() - open) as u64 }

@@ -82,19 +82,20 @@ pub(super) fn to_wire(state: &State, now: LogTime) -> v1::SwitchesResponse {
     let trading = state.trading();
 
     // `engaged_switches` keeps the order of the state, so each switch is paired with its own scope.
-    let (mut kill_switches, mut modes) = engaged_switches(trading.switches());
-    for (switch, subject) in kill_switches.iter_mut().zip(trading.switches().kills.keys()) {
+    let (mut kill_switches, mut modes) = engaged_switches(trading.controls().switches());
+    for (switch, subject) in kill_switches.iter_mut().zip(trading.controls().switches().kills.keys()) {
         switch.mass_cancel = mass_cancel::progress(state, subject);
     }
-    for (switch, subject) in modes.iter_mut().zip(trading.switches().modes.keys()) {
+    for (switch, subject) in modes.iter_mut().zip(trading.controls().switches().modes.keys()) {
         switch.entries = suspension::open_entries(state, subject);
     }
 
     // `switches.breakers` has those that an operator has forced open, and `trading.breakers` the automatic
     // ones.
-    let breakers = trading.switches().breakers.clone().into_iter();
+    let breakers = trading.controls().switches().breakers.clone().into_iter();
     let breakers = breakers.map(|(venue, note)| switch(Subject::Venue(venue), Mode::Normal, note));
-    let of_venues = trading.breakers().iter().map(|(venue, breaker)| breaker_to_wire(venue, breaker, now));
+    let of_venues =
+        trading.controls().breakers().iter().map(|(venue, breaker)| breaker_to_wire(venue, breaker, now));
     let of_accounts = trading.unclosed_direct_breakers().map(|(account, breaker)| v1::TurnedBreaker {
         state: breaker_state(Some(breaker.phase)).into(),
         turn: Some(switch(Subject::Account(account.clone()), Mode::Normal, breaker.note.clone())),

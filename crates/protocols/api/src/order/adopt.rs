@@ -123,7 +123,7 @@ fn dry_run(
 
     // An empty list would let an operator start a bot whose orders the leader has just not read yet.
     let account = &adoption.account;
-    if selects && !state.trading().is_reconciled(account, view.present.term) {
+    if selects && !state.trading().controls().is_reconciled(account, view.present.term) {
         return Err(Reason::Unreconciled.status(format!(
             "account {account} is not reconciled, so the log may lack some of its orders; retry, and see `tenure status` if that lasts"
         )));

@@ -98,7 +98,7 @@ impl View<'_> {
             |intent: &&Intent| order.market == Market::Linear && intent.order_type == OrderType::Limit;
         let differs = |intent: &Intent| (intent.quantity, intent.price) != (size.quantity, Some(size.price));
         let precedes_restore = || {
-            let books = self.state.trading().journal_of(order.account());
+            let books = self.state.trading().books().journal_of(order.account());
             let last = books.and_then(|books| books.restores.values().next_back());
             last.is_some_and(|restore| order.submitted_ms() <= Some(restore.wall_ms))
         };

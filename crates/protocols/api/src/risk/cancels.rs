@@ -66,7 +66,7 @@ fn protects_account(state: &State, stop: &Order) -> bool {
     }
 
     let trading = state.trading();
-    let rows = PositionKey::rows_in(trading.positions(), stop.account(), stop.symbol());
+    let rows = PositionKey::rows_in(trading.figures().positions(), stop.account(), stop.symbol());
     let holders = rows.map(|(key, _)| key).filter(|key| key.position_side == stop.position_side());
     let position: Total = holders.map(|key| trading.quantity(key)).sum();
 

@@ -283,7 +283,7 @@ pub(crate) fn warnings(state: &State, new: &Configuration) -> Vec<String> {
 
 /// Returns the strategies that a new configuration removes after a loss on this day, without a successor.
 fn removed_with_loss<'a>(state: &'a State, new: &Configuration) -> BTreeSet<&'a StrategyId> {
-    let losses = state.trading().day_profits().iter().filter(|(_, day)| day.loss() > Total::ZERO);
+    let losses = state.trading().figures().day_profits().iter().filter(|(_, day)| day.loss() > Total::ZERO);
     let strategies = losses.filter_map(|(key, _)| match &key.limit.owner {
         Owner::Strategy(id) => Some(id),
         Owner::Account(_) => None,

@@ -55,7 +55,7 @@ pub(super) fn wait_for_exchange(state: &State, is_in_scope: impl Fn(&PositionKey
     let trading = state.trading();
     open_positions(state, is_in_scope).find_map(|position| {
         let venue = &trading.configuration.account(&position.account)?.venue;
-        let is_down = matches!(trading.breaker(venue)?.phase, Phase::Open | Phase::Banned);
+        let is_down = matches!(trading.controls().breaker(venue)?.phase, Phase::Open | Phase::Banned);
         is_down.then(|| {
             format!(
                 "wait until {venue} takes orders again, and keep the bot running; if the position cannot wait, \

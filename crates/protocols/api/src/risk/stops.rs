@@ -76,12 +76,14 @@ fn may_be_replaced(state: &State, position: &PositionKey, end: StopEnd) -> bool 
     let strategy = position.holder.strategy().and_then(|id| state.trading().configuration.strategy(id));
     let has_bot = strategy.is_some_and(|strategy| standby::is_active(state, strategy));
 
-    has_bot && !state.trading().is_recovering() && !matches!(end, StopEnd::NotReplaced | StopEnd::Passed)
+    has_bot
+        && !state.trading().controls().is_recovering()
+        && !matches!(end, StopEnd::NotReplaced | StopEnd::Passed)
 }
 
 fn place_or_close(state: &State, position: &PositionKey) -> String {
     // The kill switch of a restore refuses every new stop.
-    let is_recovering = state.trading().is_recovering();
+    let is_recovering = state.trading().controls().is_recovering();
     or_close(
         state,
         position,
@@ -108,7 +110,7 @@ pub(super) fn too_large(state: &State, position: &PositionKey, order: OrderId) -
         format!(
             "cancel stop {order} at the exchange, and correct the trade in the bot, so that it places one for {held}"
         )
-    } else if state.trading().is_oversold(position) {
+    } else if state.trading().figures().is_oversold(position) {
         "wait: the cluster replaces the stop by one that fits, as soon as it can send orders there".into()
     } else {
         let strategy = position.holder.strategy().map_or("", |strategy| strategy.as_str());

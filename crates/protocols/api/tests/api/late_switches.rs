@@ -84,7 +84,7 @@ impl Partition {
         self.cluster.agree().await;
 
         let state = self.cluster.replica(self.leader).local();
-        let switches = state.trading().switches();
+        let switches = state.trading().controls().switches();
         Switches { is_engaged: !switches.kills.is_empty(), cancels: !switches.mass_cancels.is_empty() }
     }
 }

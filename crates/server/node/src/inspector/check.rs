@@ -236,7 +236,7 @@ impl Check<'_> {
             .inspector
             .replica
             .as_ref()
-            .and_then(|replica| replica.local().trading().ledgers().number(id).cloned());
+            .and_then(|replica| replica.local().trading().books().ledgers().number(id).cloned());
         // An old log can still have the former number.
         if let Some(logged) = logged.filter(|logged| *logged != number && former.as_ref() != Some(logged)) {
             return Err(critical(format!("{owner}, and not to {logged}"), REPLACE_KEY));

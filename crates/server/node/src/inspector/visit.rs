@@ -113,7 +113,7 @@ impl Pauses {
     /// Returns the cause of a rate limit or a ban that the log has for this venue, while it lasts.
     fn logged(&self) -> Option<String> {
         let state = self.replica.as_ref()?.local();
-        let breaker = state.trading().breaker(&self.venue)?;
+        let breaker = state.trading().controls().breaker(&self.venue)?;
         let holds = matches!(breaker.phase, Phase::Throttled | Phase::Banned) && state.now() < breaker.until;
         holds.then(|| format!("the circuit breaker of {} is {}", self.venue, breaker.phase.as_str()))
     }

@@ -82,7 +82,8 @@ impl DeskData {
                     .iter()
                     .all(|stop| stop.cause.is_planned())
         };
-        let findings = |id| trading.balances_of(id).map_or(0, |balances| balances.findings.len() as u64);
+        let findings =
+            |id| trading.books().balances_of(id).map_or(0, |balances| balances.findings.len() as u64);
         let unverified = |books: &Books| {
             let delay = books.compared.as_ref().and_then(|compared| books.present_delay(compared.venue_ms));
             delay.map_or(0, |delay| delay.length_ms() / 1_000)
@@ -126,6 +127,7 @@ impl DeskData {
                 .map(|account| (account.id.clone(), findings(&account.id)))
                 .collect(),
             unverified: trading
+                .books()
                 .journals()
                 .iter()
                 .map(|(id, books)| (id.clone(), unverified(books)))
@@ -210,10 +212,10 @@ pub(super) const ORDERS: &[Instrument] = &[
         labelled("strategy", seen.desk.held.clone())
     }),
     gauge("tenure_kill_switches_engaged", "Number of engaged kill switches.", |seen| {
-        one(seen.sources.replica.local().trading().switches().kills.len() as u64)
+        one(seen.sources.replica.local().trading().controls().switches().kills.len() as u64)
     }),
     gauge("tenure_modes_restricted", "Number of trading modes other than normal.", |seen| {
-        one(seen.sources.replica.local().trading().switches().modes.len() as u64)
+        one(seen.sources.replica.local().trading().controls().switches().modes.len() as u64)
     }),
 ];
 

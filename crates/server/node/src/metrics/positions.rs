@@ -75,7 +75,7 @@ pub(super) fn read(replica: &Replica, read_scope: &ReadScope) -> BTreeMap<Accoun
 
 impl AccountFigures {
     fn new(state: &State, account: &AccountId) -> Self {
-        let margins = state.trading().futures_of(account).map(|books| books.margins.assets.clone());
+        let margins = state.trading().books().futures_of(account).map(|books| books.margins.assets.clone());
         Self { margins: margins.unwrap_or_default(), ..Self::default() }
     }
 

@@ -84,7 +84,7 @@ impl Cluster {
 
     /// Returns the open findings with their ids.
     pub(super) fn findings(&self) -> impl Iterator<Item = (Serial, Finding)> {
-        let findings = self.log.state.trading().futures().values().flat_map(|books| &books.findings);
+        let findings = self.log.state.trading().books().futures().values().flat_map(|books| &books.findings);
         findings.map(|(id, finding)| {
             let symbol = symbol_of(&finding.symbol);
             let finding = match finding.kind {

@@ -155,7 +155,7 @@ impl Run {
     /// Compares the money that trades have moved on the gateway account, and the allowance for amounts that
     /// are not known yet.
     fn compare_cash(&mut self) {
-        let balances = self.cluster.state.trading().balances_of(&NAMES.account(Account::Main));
+        let balances = self.cluster.state.trading().books().balances_of(&NAMES.account(Account::Main));
         let Some(balance) = balances.map(|balances| balances.of(&NAMES.quote)) else {
             return;
         };
@@ -195,7 +195,8 @@ impl Run {
             |table: &Table| self.model.books.positions.keys().any(|place| table.covers(*place));
         for table in tables.filter(has_position) {
             let key = NAMES.table(table);
-            let found = [trading.day_notional(&key, &NAMES.quote), trading.day_loss(&key, &NAMES.quote)];
+            let found =
+                [trading.figures().day_notional(&key, &NAMES.quote), trading.day_loss(&key, &NAMES.quote)];
             let day = self.model.books.today(table);
             if found != [day.notional, day.loss].map(|sum| Total::from(money(sum))) {
                 let notional = Money(day.notional);

@@ -78,7 +78,8 @@ impl Run {
         let stops = self.model.mass_cancel(scope, keep_stops);
 
         if is_new && stops > 0 {
-            let found = self.cluster.state.trading().mass_cancels()[&NAMES.subject(scope)].canceled_stops;
+            let found =
+                self.cluster.state.trading().controls().mass_cancels()[&NAMES.subject(scope)].canceled_stops;
             let expected = if keep_stops { 0 } else { stops as u64 };
             self.tally.check(Kind::StopsMiscounted, found == expected, || {
                 format!("{found} protective stops are counted, not {expected}")

@@ -210,7 +210,7 @@ impl Pass<'_> {
 
     /// Returns the block of a symbol that the exchange has halted or removed.
     fn halt(&self, symbol: &Symbol) -> Option<&TradingBlock> {
-        let block = self.state.trading().blocks_of(self.account)?.symbols.get(symbol)?;
+        let block = self.state.trading().controls().blocks_of(self.account)?.symbols.get(symbol)?;
         matches!(block.cause, BlockCause::Halted | BlockCause::UnknownSymbol).then_some(block)
     }
 
@@ -360,7 +360,8 @@ pub(super) fn awaited_orders(
         (is_closing(order) || lacks_fills(order)) && is_in_scope(subject, order.symbol(), order.strategy())
     });
 
-    let open = state.trading().mass_cancel(subject).and_then(|mass_cancel| mass_cancel.open.get(account));
+    let open =
+        state.trading().controls().mass_cancel(subject).and_then(|mass_cancel| mass_cancel.open.get(account));
     let uncanceled = open.into_iter().flatten().filter_map(|id| orders.get(*id));
 
     // An order that the exchange has forgotten needs an operator, and must not keep a position open.

@@ -100,7 +100,7 @@ impl Flattener<'_> {
     fn active_flattens(&self) -> BTreeMap<Subject, bool> {
         let account = &self.handle.account;
         let mut active = BTreeMap::new();
-        for (subject, mass_cancel) in self.controller.0.replica.local().trading().mass_cancels() {
+        for (subject, mass_cancel) in self.controller.0.replica.local().trading().controls().mass_cancels() {
             let Some(flatten) = &mass_cancel.flatten else { continue };
             let has_ended = !flatten.pending.contains(account);
             if !has_ended || flatten.retries(account) {
@@ -138,7 +138,7 @@ impl Flattener<'_> {
         let symbols: BTreeMap<_, _> =
             awaited.iter().map(|(symbol, id)| (symbol.clone(), delays(id))).collect();
 
-        let lifted = state.trading().lifted_stops().keys().filter_map(|id| orders.get(*id));
+        let lifted = state.trading().controls().lifted_stops().keys().filter_map(|id| orders.get(*id));
         let resting_stops: BTreeSet<_> =
             lifted.filter(|stop| orders.is_resting(stop)).map(|stop| stop.id).collect();
         drop(state);

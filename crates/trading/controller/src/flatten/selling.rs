@@ -46,7 +46,7 @@ impl Pass<'_> {
 
         // A position of no strategy, as from trades by hand, is never sold. It is only reported as a
         // residual.
-        for key in trading.positions().keys() {
+        for key in trading.figures().positions().keys() {
             let is_unowned = key.account == *self.account && key.holder.strategy().is_none();
             let quantity = trading.quantity(key);
             if is_unowned && quantity > Total::ZERO && is_in_scope(self.subject, &key.symbol, None) {
@@ -55,7 +55,8 @@ impl Pass<'_> {
         }
 
         // The log can lack a whole position in a symbol whose trades are not read yet.
-        let blocks = trading.blocks_of(self.account).into_iter().flat_map(|blocks| &blocks.symbols);
+        let blocks =
+            trading.controls().blocks_of(self.account).into_iter().flat_map(|blocks| &blocks.symbols);
         for (symbol, block) in blocks.filter(|(symbol, _)| is_in_scope(self.subject, symbol, None)) {
             if block.cause == BlockCause::Unread {
                 plan.waits_for.get_or_insert_with(|| format!("{symbol}: {block}"));
@@ -202,7 +203,7 @@ impl Pass<'_> {
     ) -> Result<(), SkipReason> {
         // A balance that differs can mean a sale that the log lacks, also if it has a finding.
         let trading = self.state.trading();
-        let expected = trading.balances_of(self.account).map(|logged| logged.of(base).expected());
+        let expected = trading.books().balances_of(self.account).map(|logged| logged.of(base).expected());
         let differs = expected != self.holdings.balances.get(base).map(|actual| Total::from(*actual));
         let is_doubted = (differs || lacks_coins) && !self.has_lasted(key, trading.quantity(key), plan);
 

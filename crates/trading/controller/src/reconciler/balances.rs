@@ -336,7 +336,7 @@ impl Reconciler<'_> {
     fn misbooked_assets(&self, venue: &Venue) -> BTreeSet<Asset> {
         let rules = self.handle.exchange().rules.borrow().clone();
         let state = self.state();
-        let sums = state.trading().position_sums();
+        let sums = state.trading().figures().position_sums();
 
         let mut assets = BTreeSet::new();
         for (symbol, instrument) in &venue.symbols {
@@ -366,7 +366,7 @@ impl Reconciler<'_> {
         // Balances and orders are read under one lock, so that the balances contain exactly these fills.
         let state = self.state();
         let account = &self.handle.account;
-        let Some(logged) = state.trading().balances_of(account).cloned() else {
+        let Some(logged) = state.trading().books().balances_of(account).cloned() else {
             return Err(local_error("the account was removed"));
         };
 
@@ -376,7 +376,7 @@ impl Reconciler<'_> {
         }
 
         let orders = orders_with_fills(&state, account, since);
-        let books = state.trading().futures_of(account);
+        let books = state.trading().books().futures_of(account);
         let income: Vec<Income> =
             books.into_iter().flat_map(|books| books.income.recent.values().cloned()).collect();
         drop(state);
@@ -392,11 +392,11 @@ impl Reconciler<'_> {
         let account = &self.handle.account;
         let is_provisional = {
             let state = self.state();
-            if state.trading().balances().contains_key(account) {
+            if state.trading().books().balances().contains_key(account) {
                 return Ok(());
             }
 
-            let ledger = state.trading().ledgers().0.get(account);
+            let ledger = state.trading().books().ledgers().0.get(account);
             // A cursor marks the last trade that was read in a symbol, so it shows that the account was
             // followed before.
             let has_cursors = ledger.is_some_and(|ledger| !ledger.read_to.is_empty());

@@ -101,8 +101,12 @@ impl Reconciler<'_> {
         }
 
         let has_corrections = self.progress.lock().schedule.has_corrections;
-        let is_first =
-            self.state().trading().journal_of(&self.handle.account).is_some_and(|it| it.compared.is_none());
+        let is_first = self
+            .state()
+            .trading()
+            .books()
+            .journal_of(&self.handle.account)
+            .is_some_and(|it| it.compared.is_none());
         has_corrections || is_first || self.run_to_end().is_some()
     }
 
@@ -291,7 +295,7 @@ impl Reconciler<'_> {
         not_listed: BTreeSet<ListName>,
         ends_run: Option<Serial>,
     ) -> Result<(), ReadError> {
-        if !self.state().trading().journals().contains_key(&self.handle.account) {
+        if !self.state().trading().books().journals().contains_key(&self.handle.account) {
             return Ok(());
         }
 
@@ -330,7 +334,7 @@ impl Reconciler<'_> {
     /// account too, which must not be bound for good. So the balances and positions must agree with the log.
     fn may_renumber(&self, mismatches: &Mismatches) -> bool {
         let state = self.state();
-        let balances = state.trading().balances_of(&self.handle.account);
+        let balances = state.trading().books().balances_of(&self.handle.account);
         let has_no_finding = balances.is_some_and(|balances| balances.findings.is_empty());
         mismatches.is_empty() && has_no_finding
     }

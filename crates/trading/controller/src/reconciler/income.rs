@@ -54,17 +54,25 @@ impl Reconciler<'_> {
     fn unread_income_from_ms(&self) -> Result<i64, ReadError> {
         let state = self.state();
         let account = &self.handle.account;
-        let balances =
-            state.trading().balances_of(account).ok_or_else(|| local_error("the account was removed"))?;
-        let read_to_ms = state.trading().futures_of(account).map_or(0, |books| books.income.read_to_ms);
+        let balances = state
+            .trading()
+            .books()
+            .balances_of(account)
+            .ok_or_else(|| local_error("the account was removed"))?;
+        let read_to_ms =
+            state.trading().books().futures_of(account).map_or(0, |books| books.income.read_to_ms);
         Ok(read_to_ms.max(balances.opened_ms))
     }
 
     /// Returns an entry for each row that the log lacks.
     pub(super) fn new_income(&self, rows: Vec<Income>) -> Vec<FuturesEntry> {
         let state = self.state();
-        let mut log =
-            state.trading().futures_of(&self.handle.account).map(|it| it.income.clone()).unwrap_or_default();
+        let mut log = state
+            .trading()
+            .books()
+            .futures_of(&self.handle.account)
+            .map(|it| it.income.clone())
+            .unwrap_or_default();
         drop(state);
 
         let mut entries = Vec::new();

@@ -39,9 +39,10 @@ impl Reconciler<'_> {
     /// same: their age is shown.
     pub(super) async fn record_margins(&self, margins: Option<Margins>) -> Result<(), ReadError> {
         let Some(margins) = margins else { return Ok(()) };
-        let is_logged = self.state().trading().futures_of(&self.handle.account).is_some_and(|books| {
-            books.margins.assets == margins.assets && books.margins.positions.is_empty()
-        });
+        let is_logged =
+            self.state().trading().books().futures_of(&self.handle.account).is_some_and(|books| {
+                books.margins.assets == margins.assets && books.margins.positions.is_empty()
+            });
         if is_logged && margins.positions.is_empty() {
             return Ok(());
         }

@@ -245,12 +245,12 @@ impl Opener<'_> {
 
     /// Returns whether the log has the account as reconciled in this term.
     fn is_reconciled(&self) -> bool {
-        self.reconciler.state().trading().is_reconciled(&self.handle.account, self.reconciler.term)
+        self.reconciler.state().trading().controls().is_reconciled(&self.handle.account, self.reconciler.term)
     }
 }
 
 impl Reconciler<'_> {
     pub(super) fn logged_blocks(&self) -> TradingBlocks {
-        self.state().trading().blocks_of(&self.handle.account).cloned().unwrap_or_default()
+        self.state().trading().controls().blocks_of(&self.handle.account).cloned().unwrap_or_default()
     }
 }

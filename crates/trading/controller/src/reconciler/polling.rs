@@ -124,7 +124,7 @@ impl FillPoller<'_> {
         };
         let base = &instrument.base;
         let Some((logged, shown)) =
-            trading.balances_of(&self.handle.account).zip(holdings.balances.get(base))
+            trading.books().balances_of(&self.handle.account).zip(holdings.balances.get(base))
         else {
             return false;
         };

@@ -169,7 +169,7 @@ impl Reconciler<'_> {
         let account = &self.handle.account;
         let findings = position_findings(trading, account);
 
-        let keys = trading.positions().keys().filter(|key| key.account == *account);
+        let keys = trading.figures().positions().keys().filter(|key| key.account == *account);
         let mut names: BTreeSet<PositionName> =
             keys.map(|key| (key.symbol.clone(), key.position_side)).collect();
         names.extend(statement.positions.keys().chain(findings.keys()).cloned());
@@ -209,7 +209,7 @@ pub(super) fn position_findings(
     account: &AccountId,
 ) -> BTreeMap<PositionName, Difference> {
     let mut findings = BTreeMap::new();
-    for finding in trading.futures_of(account).into_iter().flat_map(|books| books.findings.values()) {
+    for finding in trading.books().futures_of(account).into_iter().flat_map(|books| books.findings.values()) {
         if let FindingKind::Position(side, position) = &finding.kind {
             findings.insert((finding.symbol.clone(), *side), position.difference);
         }

@@ -56,7 +56,7 @@ impl Reconciler<'_> {
 
     /// Returns the phase of the account's breaker; `None` if it is closed and counts no failure.
     fn breaker_phase(&self) -> Option<Phase> {
-        self.state().trading().direct_breaker(&self.handle.account).map(|breaker| breaker.phase)
+        self.state().trading().controls().direct_breaker(&self.handle.account).map(|breaker| breaker.phase)
     }
 
     /// Proposes the result once. Without it the pause merely lasts its time.

@@ -111,7 +111,7 @@ impl Reconciler<'_> {
 
     fn logged_differences(&self) -> Differences {
         let state = self.state();
-        let books = state.trading().futures_of(&self.handle.account);
+        let books = state.trading().books().futures_of(&self.handle.account);
         books.map(|books| books.setting_differences.clone()).unwrap_or_default()
     }
 }

@@ -165,12 +165,12 @@ impl Reconciler<'_> {
         let trading = state.trading();
         let account = &self.handle.account;
 
-        if let Some(cursor) = trading.ledgers().read_to(account, symbol) {
+        if let Some(cursor) = trading.books().ledgers().read_to(account, symbol) {
             return TradesFrom::After(cursor.clone());
         }
 
         // A first read does not fetch years of history: the opening balances contain all earlier trades.
-        match trading.balances_of(account) {
+        match trading.books().balances_of(account) {
             Some(balances) => TradesFrom::Time(balances.opened_ms),
             None => TradesFrom::Now,
         }

@@ -56,5 +56,5 @@ async fn added_account_spares_order_in_flight() {
     assert_eq!(block(&harness).await, None);
     let leader = harness.leading().await;
     let term = leader.stamp().expect("it leads").term;
-    assert!(leader.local().trading().is_reconciled(&second, term));
+    assert!(leader.local().trading().controls().is_reconciled(&second, term));
 }

@@ -154,7 +154,7 @@ impl Desk {
     async fn read_trades(&self) {
         let cursor = async || {
             let state = self.harness.leading().await.local();
-            state.trading().ledgers().read_to(&parse("main"), &parse(&self.symbol)).cloned()
+            state.trading().books().ledgers().read_to(&parse("main"), &parse(&self.symbol)).cloned()
         };
 
         let before = cursor().await;

@@ -74,7 +74,10 @@ async fn misnamed_asset_is_problem_without_finding() {
 
         harness.change_symbol("BTCUSDT", |_| ()).await;
         assert_eq!(harness.note(NoteKind::AssetsDiffer, "").await, None);
-        within(1, "the gap ends", async || harness.leading().await.local().trading().gaps().is_empty()).await;
+        within(1, "the gap ends", async || {
+            harness.leading().await.local().trading().controls().gaps().is_empty()
+        })
+        .await;
         harness.place_resting().await;
     }
 }

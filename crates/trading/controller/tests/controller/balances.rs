@@ -21,7 +21,14 @@ use crate::symbols::{symbol, within};
 
 impl Harness {
     pub(crate) async fn balances(&self) -> Balances {
-        self.leading().await.local().trading().balances_of(&parse("main")).cloned().unwrap_or_default()
+        self.leading()
+            .await
+            .local()
+            .trading()
+            .books()
+            .balances_of(&parse("main"))
+            .cloned()
+            .unwrap_or_default()
     }
 
     /// Returns the amount of each finding.

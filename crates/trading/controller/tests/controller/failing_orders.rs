@@ -38,7 +38,7 @@ async fn reject(harness: &mut Harness, orders: usize, error: (i64, &str)) {
 /// Returns the symbol and the reason of each streak that is a stop.
 async fn failing(harness: &Harness) -> Vec<String> {
     let state = harness.leading().await.local();
-    let stops = state.trading().failure_halts(&parse("main")).into_iter();
+    let stops = state.trading().controls().failure_halts(&parse("main")).into_iter();
     stops
         .map(|(kind, streak)| {
             format!("{}: {}", kind.map_or("all", |(symbol, _)| symbol.as_str()), streak.reason)

@@ -37,8 +37,9 @@ impl Harness {
 
     /// Waits until the only flatten has finished, and returns its rests, each as symbol, quantity and cause.
     pub(crate) async fn until_flattened(&self) -> Vec<String> {
-        let mass_cancel =
-            async || self.leading().await.local().trading().mass_cancels().values().next().cloned();
+        let mass_cancel = async || {
+            self.leading().await.local().trading().controls().mass_cancels().values().next().cloned()
+        };
         within(120, "the end", async || mass_cancel().await.as_ref().is_some_and(has_ended)).await;
 
         let flatten = mass_cancel().await.and_then(|ended| ended.flatten).expect("a flatten");

@@ -107,8 +107,10 @@ async fn stops_stay_while_breaker_is_open() {
     let harness = protected(&["1", "0.5"]).await;
     refuse(&harness, "DELETE", None).await;
     harness.flatten(Subject::All).await;
-    within(10, "the cancels", async || !harness.leading().await.local().trading().lifted_stops().is_empty())
-        .await;
+    within(10, "the cancels", async || {
+        !harness.leading().await.local().trading().controls().lifted_stops().is_empty()
+    })
+    .await;
 
     // Not even a cancel that has failed is repeated.
     set_breaker(&harness, true).await;
@@ -121,7 +123,7 @@ async fn stops_stay_while_breaker_is_open() {
     assert_eq!(harness.until_flattened().await, [""; 0]);
     assert_eq!(harness.spot_balance(SYMBOL, "0").await, parse("0"));
     assert_eq!(harness.mass_cancel().await.canceled_stops, 2);
-    assert!(harness.leading().await.local().trading().lifted_stops().is_empty());
+    assert!(harness.leading().await.local().trading().controls().lifted_stops().is_empty());
 }
 
 /// The market falls below the stop while the flatten has lifted it, and the sale is refused.

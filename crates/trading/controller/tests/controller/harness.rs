@@ -245,7 +245,7 @@ impl Harness {
             loop {
                 let replica = self.leading().await;
                 let term = replica.stamp().map_or(0, |stamp| stamp.term);
-                let is_open = replica.local().trading().is_reconciled(&parse("main"), term);
+                let is_open = replica.local().trading().controls().is_reconciled(&parse("main"), term);
                 if is_open {
                     return;
                 }
@@ -364,7 +364,7 @@ impl Harness {
     /// it yet.
     pub(crate) async fn breaker_phase(&self) -> Option<Phase> {
         let replica = self.leading().await;
-        replica.local().trading().breaker(&parse("sim")).map(|breaker| breaker.phase)
+        replica.local().trading().controls().breaker(&parse("sim")).map(|breaker| breaker.phase)
     }
 
     /// Waits until the circuit breaker is in this phase.

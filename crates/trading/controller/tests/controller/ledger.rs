@@ -77,6 +77,6 @@ async fn node_with_wrong_key_does_not_trade() {
 
     let replica = harness.cluster.replica(harness.cluster.leader().await).clone();
     let term = replica.stamp().expect("it leads").term;
-    assert!(!replica.local().trading().is_reconciled(&parse("main"), term));
+    assert!(!replica.local().trading().controls().is_reconciled(&parse("main"), term));
     assert_eq!(harness.status(order).await, Status::Open, "the other account says nothing of it");
 }

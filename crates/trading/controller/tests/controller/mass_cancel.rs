@@ -27,7 +27,7 @@ const FAILING: usize = 40;
 impl Harness {
     /// Returns the progress of the mass cancel of everything, as the leader's log has it.
     pub(crate) async fn mass_cancel(&self) -> MassCancel {
-        self.leading().await.local().trading().mass_cancels()[&Subject::All].clone()
+        self.leading().await.local().trading().controls().mass_cancels()[&Subject::All].clone()
     }
 
     pub(crate) async fn engage_and_cancel(&self) {

@@ -292,6 +292,7 @@ async fn blind_loss_limit_refuses_entries() {
     assert!(is_blind(order_at(&mut harness, "59001").await));
 
     harness.call_simulator("DELETE", "/faults", Value::Null).await;
-    within(5, "a reading", async || harness.leading().await.local().trading().gaps().is_empty()).await;
+    within(5, "a reading", async || harness.leading().await.local().trading().controls().gaps().is_empty())
+        .await;
     authorized_order(&order_at(&mut harness, "59002").await);
 }

@@ -138,7 +138,7 @@ impl Run {
     /// Compares the wallet. No fill changes the balance of another asset.
     fn compare_wallet(&mut self, kind: Kind) {
         let Some(expected) = self.model.books.wallet else { return };
-        let balances = &self.cluster.log.state.trading().balances()[&NAMES.account(Account::Main)];
+        let balances = &self.cluster.log.state.trading().books().balances()[&NAMES.account(Account::Main)];
 
         let found = balances.of(&NAMES.quote).expected();
         self.tally.check(kind, found == Total::from(money(expected)) && balances.assets.len() == 1, || {

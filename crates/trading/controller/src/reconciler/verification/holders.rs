@@ -97,7 +97,7 @@ impl Verifier<'_> {
 
         let journaled = {
             let state = self.reconciler.state();
-            let books = state.trading().journal_of(&self.handle.account);
+            let books = state.trading().books().journal_of(&self.handle.account);
             books.and_then(|books| books.stand_ins.get(&id).copied()).unwrap_or_default().decimal()
         };
         let is_buy = doubled.change.execution.side == Side::Buy;
@@ -128,8 +128,13 @@ impl Verifier<'_> {
 
         // An external order has no id that leads to it. It matters only if its quantity stands for this
         // trade.
-        let stand_ins =
-            self.reconciler.state().trading().journal_of(&self.handle.account).map(|it| it.stand_ins.clone());
+        let stand_ins = self
+            .reconciler
+            .state()
+            .trading()
+            .books()
+            .journal_of(&self.handle.account)
+            .map(|it| it.stand_ins.clone());
         for id in stand_ins.unwrap_or_default().into_keys() {
             let has_trade = |order: &Row| {
                 order.venue_order_id().as_ref() == venue_order_id(trade) && explains(order, trade)

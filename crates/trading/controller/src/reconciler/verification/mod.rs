@@ -101,7 +101,8 @@ impl Verifier<'_> {
         let is_due = {
             let state = self.reconciler.state();
             // Provisional opening balances take in every difference, and so also a trade that is missing.
-            let is_confirmed = state.trading().balances_of(account).is_some_and(|it| !it.is_provisional);
+            let is_confirmed =
+                state.trading().books().balances_of(account).is_some_and(|it| !it.is_provisional);
             is_confirmed && !books::lists_to_begin(state.desk(), account).is_empty()
         };
 

@@ -123,7 +123,7 @@ impl Reconciler<'_> {
     pub(in crate::reconciler) fn run_to_end(&self) -> Option<Serial> {
         let state = self.state();
         let account = &self.handle.account;
-        let books = state.trading().journal_of(account)?;
+        let books = state.trading().books().journal_of(account)?;
         books.run.filter(|_| {
             books.requested_lists() == 0 && books::lists_to_begin(state.desk(), account).is_empty()
         })
@@ -144,7 +144,7 @@ impl Verifier<'_> {
 
         let schedule = &mut self.reconciler.progress.lock().schedule;
         let state = self.reconciler.state();
-        let books = state.trading().journal_of(&self.handle.account)?;
+        let books = state.trading().books().journal_of(&self.handle.account)?;
         let in_use = self.lists_in_use(&state);
         schedule.follow(&state, books, &in_use, now_ms);
 
@@ -224,7 +224,7 @@ impl Schedule {
             self.run = books.run.map(|id| (id, now_ms));
         }
 
-        if state.trading().is_recovering() && !self.has_requested_after_recovery {
+        if state.trading().controls().is_recovering() && !self.has_requested_after_recovery {
             self.has_requested_after_recovery = true;
             in_use.iter().for_each(|list| self.request(list.clone(), now_ms, now_ms));
         }

@@ -102,7 +102,7 @@ impl Verifier<'_> {
 
 impl Reconciler<'_> {
     pub(super) fn progress_of<'a>(&self, state: &'a State, list: &List) -> Option<&'a Progress> {
-        state.trading().journal_of(&self.handle.account)?.lists.get(list)
+        state.trading().books().journal_of(&self.handle.account)?.lists.get(list)
     }
 
     /// Proposes a command on the account's journal once. Fails unless the log has taken it.

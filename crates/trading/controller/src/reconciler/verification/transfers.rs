@@ -93,8 +93,9 @@ impl Verifier<'_> {
         let state = self.reconciler.state();
         let (trading, account) = (state.trading(), &self.handle.account);
         let (logged, books) = trading
+            .books()
             .balances_of(account)
-            .zip(trading.journal_of(account))
+            .zip(trading.books().journal_of(account))
             .ok_or_else(|| local_error("the account was removed"))?;
         Ok((state.serial(), logged.clone(), books.clone()))
     }

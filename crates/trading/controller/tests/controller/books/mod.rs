@@ -26,7 +26,7 @@ const SYMBOL: &str = "A0003USDT";
 
 impl Harness {
     async fn journal_books(&self) -> Books {
-        self.leading().await.local().trading().journals()[&parse("main")].clone()
+        self.leading().await.local().trading().books().journals()[&parse("main")].clone()
     }
 
     async fn movements(&self) -> Vec<Movement> {
@@ -106,7 +106,7 @@ impl Harness {
     /// Has the history sealed, and restarts all nodes without its files.
     async fn lose_history(&mut self) {
         while self.leading().await.local().history().sealed_count() == 0 {
-            let day = self.leading().await.local().trading().day();
+            let day = self.leading().await.local().trading().figures().day();
             let tick = TradingAction::SetDay { day, audit: Box::new(audit()) };
             self.leading().await.propose(vec![Action::Trading(Box::new(tick)); 512]).await;
         }

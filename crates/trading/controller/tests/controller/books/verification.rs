@@ -93,7 +93,7 @@ async fn reversed_loss_leaves_the_low() {
     let harness = with_one_trade().await;
     let greatest_loss = async || {
         let state = harness.leading().await.local();
-        state.trading().day_profits().values().map(|day| day.loss()).max().unwrap_or_default()
+        state.trading().figures().day_profits().values().map(|day| day.loss()).max().unwrap_or_default()
     };
 
     // The constant wall clock of the nodes decides the trading day.
@@ -228,7 +228,7 @@ async fn real_rows_replace_accepted_findings() {
         harness.run_verification().await;
         assert!(harness.progress().await.doubt.is_some_and(|doubt| doubt.has_unreadable));
         harness.accept_findings().await;
-        let futures = harness.leading().await.local().trading().futures_of(&parse("main")).cloned();
+        let futures = harness.leading().await.local().trading().books().futures_of(&parse("main")).cloned();
         for id in futures.unwrap_or_default().findings.into_keys() {
             harness.accept(id).await;
         }

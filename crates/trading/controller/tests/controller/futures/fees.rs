@@ -64,8 +64,12 @@ async fn fees_in_bnb_keep_books_exact() {
         let trading = state.trading();
         let instrument = trading.configuration.instrument(&parse("sim"), &parse(SYMBOL)).expect("a symbol");
         let before_fees: Total =
-            trading.position_sums().values().map(|sums| sums.profit(parse("2"), instrument)).sum();
-        trading.day_profits().values().any(|day| day.now == before_fees.minus(fees.times(parse("100"))))
+            trading.figures().position_sums().values().map(|sums| sums.profit(parse("2"), instrument)).sum();
+        trading
+            .figures()
+            .day_profits()
+            .values()
+            .any(|day| day.now == before_fees.minus(fees.times(parse("100"))))
     })
     .await;
     assert_eq!(harness.findings().await, [].into());

@@ -169,7 +169,7 @@ impl Harness {
     }
 
     pub(crate) async fn books(&self) -> FuturesBooks {
-        self.leading().await.local().trading().futures_of(&parse("main")).cloned().unwrap_or_default()
+        self.leading().await.local().trading().books().futures_of(&parse("main")).cloned().unwrap_or_default()
     }
 
     /// Returns the open findings about positions: differences, forced orders and lost trades. Those about
@@ -230,7 +230,7 @@ impl Harness {
         let state = self.leading().await.local();
         let mut books = Books { wallet, ..Books::default() };
 
-        for key in state.trading().positions().keys() {
+        for key in state.trading().figures().positions().keys() {
             let quantity = state.trading().account_position(&key.account, &key.symbol, key.position_side);
             books.positions.insert((key.symbol.to_string(), key.position_side.to_string()), quantity);
         }

@@ -24,7 +24,15 @@ fn shared_alias() -> Value {
 }
 
 async fn number(harness: &Harness, account: &str) -> Option<String> {
-    harness.leading().await.local().trading().ledgers().number(&parse(account)).map(ToString::to_string)
+    harness
+        .leading()
+        .await
+        .local()
+        .trading()
+        .books()
+        .ledgers()
+        .number(&parse(account))
+        .map(ToString::to_string)
 }
 
 /// Gives the account its former number, as an old log has it.

@@ -64,7 +64,7 @@ async fn special_funding_counts_in_the_profit() {
     within(15, "the dividend", async || income(&harness).await == parse("-100")).await;
     let state = harness.leading().await.local();
     assert_eq!(
-        state.trading().position_sums().values().map(|sums| sums.income).sum::<Total>(),
+        state.trading().figures().position_sums().values().map(|sums| sums.income).sum::<Total>(),
         parse("-100")
     );
 }

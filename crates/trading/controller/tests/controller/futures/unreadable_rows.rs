@@ -40,7 +40,8 @@ async fn unreadable_position_closes_nothing() {
     assert!(harness.is_all_open().await && harness.symbol_findings().await.is_empty());
 
     // The report must not agree on a position that was not compared.
-    let books = harness.leading().await.local().trading().journals().values().next().cloned().unwrap();
+    let books =
+        harness.leading().await.local().trading().books().journals().values().next().cloned().unwrap();
     assert_eq!(books.compared.unwrap().pending_symbols, [parse(SYMBOL)].into());
 
     harness.call_simulator("DELETE", "/faults", json!(null)).await;
