@@ -77,6 +77,7 @@ use crate::{desk_accounting, desk_bots, desk_futures, desk_journal, orders, trad
 scripts! { Script, "tests/desk_log",
     absent_then_shown
     acknowledged_stop_is_kept
+    acknowledgement_ends_repeated_cancel
     acknowledgement_hides_no_later_loss
     adjustment_key_counts_once
     adjustment_states_restored_loss

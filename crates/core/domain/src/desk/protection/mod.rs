@@ -48,4 +48,4 @@ pub(crate) use position_stops::{
     Counted, current_holder, is_leaving, is_standing_stop, position_losing_stop,
 };
 pub(crate) use stop_cancels::{reasons_against_size, reasons_to_keep_stop};
-pub(crate) use watches::covers_of_moved_stops;
+pub(crate) use watches::{covers_of_moved_stops, is_acknowledged_since_cancel};

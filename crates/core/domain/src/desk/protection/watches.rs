@@ -101,6 +101,14 @@ fn has_outlasted_acknowledgement(desk: DeskView<'_>, key: &PositionKey, stop: &O
         && stop.cancels.first().is_some_and(|cancel| Some(*cancel) < acknowledged)
 }
 
+/// Returns whether an operator has acknowledged the loss of a stop that is still open, and its bot has not
+/// asked for the cancel since. No stand-in would follow that stop.
+pub(crate) fn is_acknowledged_since_cancel(desk: DeskView<'_>, stop: &Order) -> bool {
+    let key = position_stops::position_awaiting_successor(desk, stop);
+    let acknowledged = key.and_then(|key| desk.trading.protection.watches.get(&key)?.acknowledged);
+    stop.cancels.last().is_some_and(|cancel| Some(*cancel) < acknowledged)
+}
+
 /// Follows a position that an operator has lowered. The coins that have left may be those that never had a
 /// stop, so their loss does not make up for that of a stop.
 pub(super) fn note_lowered(desk: &mut DeskMut<'_>, key: &PositionKey) {

@@ -31,7 +31,8 @@ pub enum CancelRepetition {
     Unconditional,
     /// The cluster repeats it under the lease of the bot, which can place the next stop.
     ForBot(Authority),
-    /// The stop stays until its bot could replace it.
+    /// The stop stays until its bot could replace it. After an operator's acknowledgement the bot must ask
+    /// again.
     Deferred,
 }
 
@@ -157,7 +158,7 @@ pub fn cancel_repetition(desk: DeskView<'_>, order: &Order, present: TermAndTime
         return CancelRepetition::Unconditional;
     }
 
-    if awaits_own_replacement(desk, order) {
+    if awaits_own_replacement(desk, order) || protection::is_acknowledged_since_cancel(desk, order) {
         return CancelRepetition::Deferred;
     }
 
