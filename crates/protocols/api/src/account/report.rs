@@ -16,8 +16,8 @@ use domain::orders::order::{Order, TermAndTime};
 use domain::trading::balance::{Balance, Balances};
 use domain::trading::journal::Books;
 use domain::trading::journal::progress::Compared;
-use domain::trading::{BlockCause, Holder, PositionKey, Trading};
-use domain::{AccountId, Asset, State, Symbol};
+use domain::trading::{BlockCause, Holder, PositionKey, Total};
+use domain::{AccountId, Asset, State, StrategyId, Symbol};
 use planted::Bug;
 use wire::v1;
 
@@ -246,21 +246,32 @@ fn unassigned_positions(state: &State, account: &AccountId) -> Vec<v1::Discrepan
         }
 
         let symbol = position::name(&key.symbol, key.position_side);
-        let next = way_to_assign(trading, key, from);
+        let next = way_to_assign(state, key, from);
         lines.push(line(code, format!("{quantity} in {symbol} from {source} belongs to no strategy"), &next));
     }
     lines
 }
 
 /// Returns the command that gives an unassigned position away. It offers no strategy that cannot take it.
-fn way_to_assign(trading: &Trading, key: &PositionKey, from: &str) -> String {
-    let options = position::options(key);
-    let adjust = format!("tenure position adjust {options} --from {from} --by {}", trading.quantity(key));
+fn way_to_assign(state: &State, key: &PositionKey, from: &str) -> String {
+    let trading = state.trading();
+    let quantity = trading.quantity(key);
+    let adjust = format!("tenure position adjust {} --from {from} --by", position::options(key));
+    let to_holdings = format!("{adjust} {quantity} --reason WHY");
+    if trading.configuration.instrument_of(&key.account, &key.symbol).is_none() {
+        return to_holdings;
+    }
 
+    // A sale that exceeds each position can still have closed one, or several. Those bots would then sell
+    // the holdings, so their parts come first.
     let strategies = trading.configuration.strategies().map(|strategy| &strategy.id);
-    let is_in_desk = trading.configuration.instrument_of(&key.account, &key.symbol).is_some();
-    if !is_in_desk || assignment::is_sale_of_holdings(trading, key, trading.quantity(key), strategies) {
-        return format!("{adjust} --reason WHY");
+    if assignment::is_sale_of_holdings(trading, key, quantity, strategies) {
+        return match largest_position(state, key) {
+            Some((held, strategy)) => {
+                format!("{adjust} {} [--strategy {strategy}] --reason WHY", held.negated())
+            }
+            None => to_holdings,
+        };
     }
 
     // An adjustment would give every bot the average price of all, and so hide the loss of one.
@@ -268,7 +279,17 @@ fn way_to_assign(trading: &Trading, key: &PositionKey, from: &str) -> String {
     if key.holder == Holder::Restored && books.is_some_and(|books| books.unassigned.contains_key(key)) {
         return way_to_split(key);
     }
-    format!("{adjust} [--strategy S] --reason WHY")
+    format!("{adjust} {quantity} [--strategy S] --reason WHY")
+}
+
+/// Returns the largest position that a strategy has in the symbol of `key`; `None` if all are dust.
+fn largest_position<'a>(state: &'a State, key: &PositionKey) -> Option<(Total, &'a StrategyId)> {
+    let positions = state.trading().configuration.strategies().filter_map(|strategy| {
+        let position = key.held_by(Holder::Strategy(strategy.id.clone()));
+        let held = state.trading().quantity(&position);
+        (!state.desk().is_dust(&position, held)).then_some((held, &strategy.id))
+    });
+    positions.max()
 }
 
 /// Returns the command that gives each bot its own restored trades.

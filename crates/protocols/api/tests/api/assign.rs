@@ -1,4 +1,4 @@
-//! Tests of `Assign`: one strategy must not get the restored trades of several.
+//! Tests of `Assign` and its advice: each strategy gets its own part of the trades that have none.
 
 use std::sync::Arc;
 
@@ -22,8 +22,14 @@ use crate::futures::trade;
 
 /// Returns the report of a filled purchase that has this cluster's tag, and that the log does not know.
 fn restored_purchase() -> Action {
+    let id = ClientOrderId { tag: Tag::of(1), epoch: Epoch::default(), order: OrderId(Serial(9_000)) };
+    filled(OrderName::Client(id), Side::Buy)
+}
+
+/// Returns the report of a market order for 1.
+fn filled(order: OrderName, side: Side) -> Action {
     let terms = Terms {
-        side: Side::Buy,
+        side,
         order_type: Some(OrderType::Market),
         time_in_force: None,
         quantity: Some(name("1")),
@@ -31,11 +37,10 @@ fn restored_purchase() -> Action {
         position_side: PositionSide::Both,
         conditions: Default::default(),
     };
-    let id = ClientOrderId { tag: Tag::of(1), epoch: Epoch::default(), order: OrderId(Serial(9_000)) };
     Action::Order(Box::new(OrderAction::Report(Report {
         account: name("desk"),
         symbol: name("BTCUSDT"),
-        order: OrderName::Client(id),
+        order,
         by: ReportSource::Venue,
         venue_ms: Some(WALL_MS),
         venue_order_id: Some(name("900")),
@@ -46,8 +51,8 @@ fn restored_purchase() -> Action {
     })))
 }
 
-/// Restores a desk with a second strategy, and returns it with the id of a restored purchase.
-async fn restored(has_second_bot: bool) -> (Fixture, u64) {
+/// Returns a desk with a journal, and with a second strategy.
+async fn shared_desk() -> Fixture {
     let fixture = Fixture::new().await;
     let mut desk = draft("desk");
     let lease = LeaseName::new("other").expect("a name");
@@ -55,7 +60,12 @@ async fn restored(has_second_bot: bool) -> (Fixture, u64) {
     fixture.configure(desk).await;
     let entry = BalanceEntry::Opening { opened_ms: 1_000, assets: Default::default(), is_provisional: false };
     fixture.trading(TradingAction::RecordBalance { account: name("desk"), entry }).await;
+    fixture
+}
 
+/// Restores a desk with a second strategy, and returns it with the id of a restored purchase.
+async fn restored(has_second_bot: bool) -> (Fixture, u64) {
+    let fixture = shared_desk().await;
     if has_second_bot {
         let (key, holder) = (Key::new(0, *b"other"), (*b"bot").into());
         fixture.run(Action::Acquire { key, holder, ttl_ms: 10_000, take_over: false }).await;
@@ -102,4 +112,33 @@ async fn shared_symbol_needs_named_orders() {
 async fn second_bot_needs_named_orders() {
     let (fixture, order) = restored(true).await;
     assert_needs_orders(&fixture, order).await;
+}
+
+/// The owner has closed both positions with one order, and sold some of the holdings with it.
+#[tokio::test(flavor = "multi_thread")]
+async fn large_sale_is_advised_in_parts() {
+    let fixture = shared_desk().await;
+    fixture.give_coins("mm", "0.3").await;
+    fixture.give_coins("other", "0.5").await;
+    fixture.run(filled(OrderName::Venue(name("900")), Side::Sell)).await;
+    let accounts = Accounts::new(fixture.replica.clone(), Arc::new(|| WALL_MS));
+
+    for (by, option, strategy) in
+        [("-0.5", " [--strategy other]", "other"), ("-0.3", " [--strategy mm]", "mm"), ("-0.2", "", "")]
+    {
+        let report = accounts.report(Request::new(Default::default())).await.unwrap().into_inner();
+        let line = report.accounts[0].discrepancies.iter().find(|line| line.code == "by_hand").unwrap();
+        assert!(line.next.ends_with(&format!("--by {by}{option} --reason WHY")), "{line:?}");
+
+        let request = v1::AdjustPositionRequest {
+            account: "desk".into(),
+            strategy: strategy.into(),
+            symbol: "BTCUSDT".into(),
+            by: by.into(),
+            from: v1::PositionSource::ByHand.into(),
+            reason: Some(v1::Reason { actor: "ann".into(), text: "closed by hand".into() }),
+            ..Default::default()
+        };
+        accounts.adjust_position(Request::new(request)).await.unwrap();
+    }
 }

@@ -104,19 +104,21 @@ impl Day {
     /// report offers that. It never does if the exchange has forgotten the strategy's purchase, so in the
     /// end that sale goes to the holdings too, as advised.
     async fn give_away(&mut self, advice: &Advice<'_>) -> Result<(), Status> {
-        let offers_strategy = advice.0.contains(&"[--strategy");
+        let offered = advice.option("[--strategy").trim_end_matches(']');
+        let (offers_strategy, offers_any) = (!offered.is_empty(), offered == "S");
         let is_of_holdings =
             advice.option("--symbol") == HOLDINGS_SYMBOL || self.is_last_resort && !offers_strategy;
         if !is_of_holdings && !offers_strategy {
             return Ok(());
         }
-        if !is_of_holdings && self.plan.has_journal() && self.random.random() {
+        if !is_of_holdings && offers_any && self.plan.has_journal() && self.random.random() {
             return self.assign(advice).await;
         }
 
+        let strategy = if offers_any { TREND } else { offered };
         let request = v1::AdjustPositionRequest {
             account: ACCOUNT.into(),
-            strategy: if is_of_holdings { "" } else { TREND }.into(),
+            strategy: if is_of_holdings { "" } else { strategy }.into(),
             symbol: advice.option("--symbol").into(),
             by: advice.option("--by").into(),
             from: advice.source().into(),
