@@ -14,9 +14,9 @@ use domain::orders::identity::SeenTrade;
 use domain::orders::order::Order;
 use domain::orders::report::{Fact, OrderName, Report, ReportSource, Terms};
 use domain::orders::table::Row;
-use domain::trading::LedgerEntry;
 use domain::trading::futures::books::FuturesEntry;
 use domain::trading::journal::List;
+use domain::trading::{LedgerEntry, Total};
 use domain::{Symbol, VenueOrderId};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
@@ -271,7 +271,7 @@ impl Reconciler<'_> {
     }
 
     /// Returns the order in the log that has the order id of these trades. An exchange that was reset uses
-    /// its ids again, so it is `None` if several have it, or if a trade contradicts the only one.
+    /// its ids again, so it is `None` if several have it, or if the trades do not fit the only one.
     fn only_order_of(&self, symbol: &Symbol, id: &VenueOrderId, trades: &[Trade]) -> Option<OrderId> {
         let name = (self.handle.account.clone(), symbol.clone(), id.clone());
         let state = self.state();
@@ -287,7 +287,12 @@ impl Reconciler<'_> {
                 is_bust: fill.is_bust,
             })
         });
-        (!is_contradicted).then_some(only.id)
+
+        // A closed order expects only the fills that its status has counted.
+        let new_trades = trades.iter().filter(|trade| only.venue.fills.get(&trade.key).is_none());
+        let new_quantity: Total = new_trades.map(|trade| Total::from(trade.fill.quantity)).sum();
+        let has_room = only.is_open() || new_quantity <= only.venue.missing().into();
+        (has_room && !is_contradicted).then_some(only.id)
     }
 
     /// Returns whether a status shows that the exchange has given the id of an order in memory to a later

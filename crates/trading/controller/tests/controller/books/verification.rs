@@ -151,6 +151,26 @@ async fn old_order_gets_no_trade_after_reset() {
     }
 }
 
+/// A trade comes seconds after the last fill of the bot's order with its order id, and has a new id of its
+/// own. Only its quantity shows that it is another order's.
+#[tokio::test(start_paused = true)]
+async fn filled_order_takes_no_further_trade() {
+    let harness = with_one_trade().await;
+    let old_order = harness.journaled_trades().await[0].order;
+    sleep(Duration::from_secs(3)).await;
+
+    harness.call_simulator("POST", "/wipe", json!({"restart_ids": true})).await;
+    harness.lose_events().await;
+    let with_old_id = harness.place_by_hand("BUY", "0.5").await;
+    harness.fill_by_hand("SELL", "0.2").await;
+    harness.in_market("/fill", json!({"symbol": SYMBOL, "order_id": with_old_id})).await;
+    harness.run_verification().await;
+
+    let trades = harness.journaled_trades().await;
+    let of_old_order = trades.iter().filter(|trade| trade.order == old_order);
+    assert_eq!((trades.len(), of_old_order.count()), (3, 1), "{trades:?}");
+}
+
 /// The first trade after the reset has both ids and all amounts of the bot's. Whichever path reads it first,
 /// the other must not book it again.
 #[tokio::test(start_paused = true)]
