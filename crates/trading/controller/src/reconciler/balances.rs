@@ -86,6 +86,19 @@ impl Reconciler<'_> {
 
         self.record_opening(&statement, listed).await?;
         self.drop_outdated(mismatches);
+
+        // A difference corrects provisional opening balances, and no list is verified before those are
+        // confirmed. Income that the log lacked then would count twice.
+        let is_provisional = self
+            .state()
+            .trading()
+            .books()
+            .balances_of(&self.handle.account)
+            .is_some_and(|it| it.is_provisional);
+        if self.is_futures && is_provisional && self.can_judge(mismatches) {
+            self.read_income().await?;
+        }
+
         if self.begin_searches(venue, &statement, mismatches)? {
             self.until_searched().await;
             self.drop_outdated(mismatches);

@@ -29,7 +29,7 @@ impl Reconciler<'_> {
     }
 
     /// Reads and records the income that the log may lack, page by page.
-    async fn read_income(&self) -> Result<(), ReadError> {
+    pub(super) async fn read_income(&self) -> Result<(), ReadError> {
         let mut from_ms = self.unread_income_from_ms()?;
         loop {
             let reservation = self.reserve(&[ReadKind::Income], Priority::Comparison)?;

@@ -161,7 +161,7 @@ async fn each_lost_stream_counts_once() {
     }
 }
 
-/// Each stream ends a second after its start, so the pauses grow. A long one must be a problem.
+/// Each stream ends soon after its start, so the pauses grow. A long one must be a problem.
 #[tokio::test(start_paused = true)]
 async fn long_pause_between_streams_is_reported() {
     let harness = Harness::open().await;

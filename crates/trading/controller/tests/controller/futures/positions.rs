@@ -52,10 +52,8 @@ async fn earlier_position_opens_at_entry_price() {
     assert_eq!((harness.symbol_findings().await, harness.findings().await), (vec![], [].into()));
 }
 
-/// An order is half filled before the desk has the account. Both the opening position and the order show that
-/// fill, and it must count once.
-#[tokio::test(start_paused = true)]
-async fn earlier_fill_of_open_order_counts_once() {
+/// Returns a desk that has just got an account with a half-filled order, so that its opening is provisional.
+async fn opened_with_half_filled_order() -> Harness {
     let cluster = cluster_with_slow_heartbeat().await;
     let mut desk = futures_desk(OneWay, 5);
     (desk.accounts, desk.strategies) = Default::default();
@@ -71,12 +69,34 @@ async fn earlier_fill_of_open_order_counts_once() {
 
     harness.configure(|desk| *desk = futures_desk(OneWay, 5)).await;
     harness.until_reconciled().await;
+    harness
+}
+
+/// Both the opening position and the order show that fill, and it must count once.
+#[tokio::test(start_paused = true)]
+async fn earlier_fill_of_open_order_counts_once() {
+    let harness = opened_with_half_filled_order().await;
     sleep(Duration::from_secs(120)).await;
 
     let position =
         harness.leading().await.local().trading().account_position(&parse("main"), &parse(SYMBOL), Both);
     assert_eq!(position, parse("1"));
     assert_eq!((harness.symbol_findings().await, harness.findings().await), (vec![], [].into()));
+}
+
+/// Only the balance shows the transfer. It must get its row, and not become a part of the opening.
+#[tokio::test(start_paused = true)]
+async fn income_during_opening_is_booked() {
+    for delay_s in [8, 12, 16] {
+        let harness = opened_with_half_filled_order().await;
+        sleep(Duration::from_secs(delay_s)).await;
+        let transfer = json!({"type": "TRANSFER", "amount": "-250.5", "events": false});
+        harness.call_simulator("POST", "/futures/income", transfer).await;
+        sleep(Duration::from_secs(90)).await;
+
+        let transfers = harness.balances().await.of(&parse("USDT")).transfers;
+        assert_eq!((transfers, harness.findings().await), (parse("-250.5"), [].into()), "after {delay_s} s");
+    }
 }
 
 /// The position grows every second while queries lag by 10 s, so the exchange never shows the log's latest
