@@ -69,17 +69,8 @@ impl Cause {
         Self::named(&obstacle.cause_code)
     }
 
-    /// Returns the cause of a position that a flatten has left, from its `cause_code` and its `cause`. The
-    /// released log formats keep only that text, so a node calls this with an empty code.
-    pub fn of_left_position(code: &str, text: &str) -> Option<Self> {
-        if !code.is_empty() {
-            return Self::named(code);
-        }
-        let beginnings = [("dust", Self::Dust), ("no strategy", Self::NoStrategy)];
-        beginnings.into_iter().find(|(beginning, _)| text.starts_with(beginning)).map(|(_, cause)| cause)
-    }
-
-    fn named(name: &str) -> Option<Self> {
+    /// Returns the cause with this name on the wire.
+    pub fn named(name: &str) -> Option<Self> {
         Self::ALL.into_iter().find(|cause| cause.name() == name)
     }
 }
@@ -109,10 +100,8 @@ mod tests {
             let denial = v1::Denial { cause_code: cause_code.clone(), message, ..Default::default() };
             assert_eq!(Cause::of_denial(&denial), Some(cause));
 
-            let obstacle = v1::Obstacle { cause_code: cause_code.clone(), ..Default::default() };
+            let obstacle = v1::Obstacle { cause_code, ..Default::default() };
             assert_eq!(Cause::of_obstacle(&obstacle), Some(cause));
-
-            assert_eq!(Cause::of_left_position(&cause_code, "dust"), Some(cause));
         }
     }
 

@@ -66,6 +66,12 @@ mod tests {
     }
 
     #[test]
+    fn every_time_has_a_text() {
+        assert_eq!(rfc3339_clamped(i64::MIN), "1970-01-01T00:00:00.000Z");
+        assert_eq!(rfc3339_clamped(i64::MAX), "9999-12-31T23:59:59.999Z");
+    }
+
+    #[test]
     fn malformed_time_is_refused() {
         for text in ["", "yesterday", "2026-13-01", "2026-12-01T", "2026-12-0ä", "1969-12-31"] {
             assert_eq!(parse_time(text), None, "{text}");

@@ -108,19 +108,19 @@ pub struct Founded {
 /// A change of leader. The `_ms` fields are milliseconds since the last sign of life of the old leader.
 #[derive(Serialize, ToSchema)]
 pub struct LeaderChange {
-    term: u64,
+    pub term: u64,
     /// The old leader. Null for the first one of the cluster.
-    from: Option<u64>,
-    to: u64,
+    pub from: Option<u64>,
+    pub to: u64,
     /// `start`, `crash`, `timeout`, `transfer` or `drain`.
-    cause: String,
-    detected_ms: u64,
-    elected_ms: u64,
-    applied_ms: u64,
-    reconciled_ms: u64,
-    active_ms: u64,
-    total_ms: u64,
-    at: Option<String>,
+    pub cause: String,
+    pub detected_ms: u64,
+    pub elected_ms: u64,
+    pub applied_ms: u64,
+    pub reconciled_ms: u64,
+    pub active_ms: u64,
+    pub total_ms: u64,
+    pub at: Option<String>,
 }
 
 impl ClusterChange {

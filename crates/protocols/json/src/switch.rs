@@ -106,7 +106,7 @@ record! {
 
 impl LeftPosition {
     pub fn typed_cause(&self) -> Option<Cause> {
-        Cause::of_left_position(self.cause_code.as_deref().unwrap_or_default(), &self.cause)
+        Cause::named(self.cause_code.as_deref()?)
     }
 }
 

@@ -301,8 +301,6 @@ pub enum Error {
     TooFewScriptKeys,
     #[error("ERR Number of keys can't be negative")]
     NegativeScriptKeys,
-    #[error("ERR Unexpected engine in script shebang: {0}")]
-    ScriptEngine(String),
     #[error("ERR Write commands are not allowed from read-only scripts. script: {0}, on @user_script:1.")]
     WriteInReadOnlyScript(String),
     #[error("{message} script: {sha}, on @user_script:1.")]

@@ -38,9 +38,8 @@ const TEMPORARY_REASONS: [Reason; 6] = [
     Reason::OrderState,
 ];
 
-/// Limits that waiting satisfies, each with the beginning of its message.
-const TEMPORARY_LIMITS: [(&str, &str); 2] =
-    [("message_rate", "rate limit: message_rate of "), ("duplicate_window_ms", "duplicate order: ")];
+/// Limits that waiting satisfies.
+const TEMPORARY_LIMITS: [&str; 2] = ["message_rate", "duplicate_window_ms"];
 
 /// The exchange's codes for too many requests, too many orders, an overload and maintenance.
 const EXCHANGE_BUSY: [i64; 4] = [-1003, -1015, -1008, -1016];
@@ -249,11 +248,8 @@ fn is_temporary(denial: &Denial) -> bool {
         return TEMPORARY_REASONS.iter().any(|reason| reason.name() == denial.reason);
     }
 
-    // All limits share one code. A denial without a limit names it in its message.
-    TEMPORARY_LIMITS.iter().any(|(limit, old_message)| match denial.limit.as_str() {
-        "" => denial.message.starts_with(old_message),
-        named => named == *limit,
-    })
+    // All limits share one code.
+    TEMPORARY_LIMITS.contains(&denial.limit.as_str())
 }
 
 /// Returns the error that Binance has for an unknown symbol, or for an order that breaks a rule of its
@@ -334,8 +330,6 @@ mod tests {
         assert_eq!(refusal.msg, "The relationship of the prices for the orders is not correct.");
     }
 
-    /// A newer node names the limit in a field, which alone decides. Without that field the beginning of the
-    /// message does.
     #[test]
     fn named_limit_decides_whatever_the_message() {
         let code = |limit: &str, message| {
@@ -344,12 +338,9 @@ mod tests {
         assert_eq!(code("message_rate", "reworded"), TEMPORARY);
         assert_eq!(code("duplicate_window_ms", "reworded"), TEMPORARY);
         assert_eq!(code("notional_max", "rate limit: message_rate of account is 2"), PERMANENT);
-        assert_eq!(code("", "duplicate order: an identical one was authorised"), TEMPORARY);
-        assert_eq!(code("", "notional_max of account exceeded; see message_rate"), PERMANENT);
     }
 
-    /// A newer node names the invalid field, which alone decides. Without that the message does. -1121 is
-    /// "Invalid symbol."
+    /// A refusal from before the log names no field, so its message decides. -1121 is "Invalid symbol."
     #[test]
     fn named_field_decides_whatever_the_message() {
         let off_tick = Denial { field: "price".into(), ..denial("INVALID_ORDER", "quantity reworded") };
@@ -362,8 +353,8 @@ mod tests {
     #[test]
     fn one_permanent_reason_makes_refusal_permanent() {
         let killed = ("KILLED", "engaged");
-        let rate = ("LIMIT", "rate limit: message_rate of account is 2");
-        assert_eq!(code(&[killed, rate]), TEMPORARY);
+        let rate = Denial { limit: "message_rate".into(), ..denial("LIMIT", "rate limit") };
+        assert_eq!(of_spot(&[denial("KILLED", "engaged"), rate]).code, TEMPORARY);
         assert_eq!(code(&[killed, ("LIMIT", "notional_max of account exceeded")]), PERMANENT);
         assert_eq!(code(&[("FENCED", "stop trading"), ("INVALID_ORDER", "price must be")]), PERMANENT);
         assert_eq!(code(&[("INVALID_ORDER", "price must be"), killed]), -1013);

@@ -258,7 +258,10 @@ fn rest_to_wire(
     }
 }
 
-/// Returns the code for the cause of a residual position. A forecast uses the words of the log.
+/// Returns the code for the cause of a residual position. The log keeps only its text, and a forecast uses
+/// the same words.
 fn cause_code(cause: &str) -> String {
-    Cause::of_left_position("", cause).map_or("", Cause::name).into()
+    let beginnings = [("dust", Cause::Dust), ("no strategy", Cause::NoStrategy)];
+    let known = beginnings.into_iter().find(|(beginning, _)| cause.starts_with(beginning));
+    known.map_or("", |(_, known)| known.name()).into()
 }

@@ -47,9 +47,6 @@ pub struct Restore {
     /// Reason for the drill, kept in the audit history.
     #[arg(long, default_value = "restore drill")]
     reason: String,
-    /// Has no effect: this drill asks for no confirmation.
-    #[arg(long, hide = true)]
-    yes: bool,
 }
 
 /// A figure is null if the drill failed before it was known.
