@@ -267,9 +267,11 @@ fn way_to_assign(state: &State, key: &PositionKey, from: &str) -> String {
     let strategies = trading.configuration.strategies().map(|strategy| &strategy.id);
     if assignment::is_sale_of_holdings(trading, key, quantity, strategies) {
         return match largest_position(state, key) {
-            Some((held, strategy)) => {
-                format!("{adjust} {} [--strategy {strategy}] --reason WHY", held.negated())
-            }
+            Some((held, strategy)) => format!(
+                "if it has closed the position of {strategy}: {adjust} {} --strategy {strategy} --reason WHY; \
+                 if it has sold only holdings: {to_holdings}",
+                held.negated()
+            ),
             None => to_holdings,
         };
     }

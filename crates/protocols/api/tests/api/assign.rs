@@ -123,12 +123,13 @@ async fn large_sale_is_advised_in_parts() {
     fixture.run(filled(OrderName::Venue(name("900")), Side::Sell)).await;
     let accounts = Accounts::new(fixture.replica.clone(), Arc::new(|| WALL_MS));
 
-    for (by, option, strategy) in
-        [("-0.5", " [--strategy other]", "other"), ("-0.3", " [--strategy mm]", "mm"), ("-0.2", "", "")]
+    for (unassigned, by, strategy) in [("-1", "-0.5", "other"), ("-0.5", "-0.3", "mm"), ("-0.2", "-0.2", "")]
     {
         let report = accounts.report(Request::new(Default::default())).await.unwrap().into_inner();
         let line = report.accounts[0].discrepancies.iter().find(|line| line.code == "by_hand").unwrap();
-        assert!(line.next.ends_with(&format!("--by {by}{option} --reason WHY")), "{line:?}");
+        let offers_part = line.next.contains(&format!("--by {by} --strategy {strategy} --reason WHY"));
+        assert_eq!(offers_part, !strategy.is_empty(), "{line:?}");
+        assert!(line.next.ends_with(&format!("--by {unassigned} --reason WHY")), "{line:?}");
 
         let request = v1::AdjustPositionRequest {
             account: "desk".into(),

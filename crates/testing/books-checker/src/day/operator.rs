@@ -78,7 +78,9 @@ impl Day {
     }
 
     async fn follow(&mut self, line: &v1::Discrepancy) -> Result<(), Status> {
-        let command = line.next.rsplit("tenure ").next().unwrap_or_default();
+        // Of two commands for a sale by hand, the first is for a strategy's part.
+        let choice = line.next.split("; if it has sold only holdings").next().unwrap_or_default();
+        let command = choice.rsplit("tenure ").next().unwrap_or_default();
         let advice = Advice(command.split(' ').collect());
 
         match advice.0[..] {
@@ -104,8 +106,9 @@ impl Day {
     /// report offers that. It never does if the exchange has forgotten the strategy's purchase, so in the
     /// end that sale goes to the holdings too, as advised.
     async fn give_away(&mut self, advice: &Advice<'_>) -> Result<(), Status> {
-        let offered = advice.option("[--strategy").trim_end_matches(']');
-        let (offers_strategy, offers_any) = (!offered.is_empty(), offered == "S");
+        let named = advice.option("--strategy");
+        let offers_any = advice.0.contains(&"[--strategy");
+        let offers_strategy = offers_any || !named.is_empty();
         let is_of_holdings =
             advice.option("--symbol") == HOLDINGS_SYMBOL || self.is_last_resort && !offers_strategy;
         if !is_of_holdings && !offers_strategy {
@@ -115,7 +118,7 @@ impl Day {
             return self.assign(advice).await;
         }
 
-        let strategy = if offers_any { TREND } else { offered };
+        let strategy = if offers_any { TREND } else { named };
         let request = v1::AdjustPositionRequest {
             account: ACCOUNT.into(),
             strategy: if is_of_holdings { "" } else { strategy }.into(),
