@@ -233,6 +233,7 @@ scripts! { Script, "tests/desk_log",
     orphaned
     oversized_stop_is_kept
     oversized_stop_is_replaced
+    oversized_stop_leaves_short_position
     oversized_successor_has_allowance
     passed_stop_stays_lost
     positions

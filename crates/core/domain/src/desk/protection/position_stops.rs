@@ -142,9 +142,17 @@ impl<'a> PositionStops<'a> {
         self.against(self.key, kind)
     }
 
+    /// Returns the position's stops of one kind that sell, also if it is short.
+    pub(crate) fn selling(&self, kind: StopKind) -> impl Iterator<Item = &'a Row> {
+        self.on_side(self.key, kind, Side::Sell)
+    }
+
     /// Returns the stops of one kind that close a position in this account and symbol.
     fn against(&self, key: &PositionKey, kind: StopKind) -> impl Iterator<Item = &'a Row> {
-        let side = self.desk.risk().closing_side(key);
+        self.on_side(key, kind, self.desk.risk().closing_side(key))
+    }
+
+    fn on_side(&self, key: &PositionKey, kind: StopKind, side: Side) -> impl Iterator<Item = &'a Row> {
         let is_against = move |stop: &&Stop<'a>| {
             let is_of_position = match &stop.closes {
                 Closes::Holder(position) => position == key,

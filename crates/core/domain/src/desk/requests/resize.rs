@@ -72,7 +72,7 @@ pub(super) fn replace_by_smaller(
 }
 
 /// Returns the stops that sell a position, also those whose cancel waits until their bot could place the
-/// next.
+/// next. An assignment can have left the position short.
 fn own_stops<'a>(desk: DeskView<'a>, key: &'a PositionKey) -> Vec<&'a Row> {
     let stops = PositionStops::of(desk, key);
     let kinds = [StopKind::StopLoss, StopKind::Unactivated].into_iter();
@@ -80,7 +80,7 @@ fn own_stops<'a>(desk: DeskView<'a>, key: &'a PositionKey) -> Vec<&'a Row> {
         order.position_key() == *key && order.may_be_stop_loss() && protection::awaits_successor(desk, order)
     });
 
-    let all = kinds.flat_map(|kind| stops.of_kind(kind)).chain(waiting);
+    let all = kinds.flat_map(|kind| stops.selling(kind)).chain(waiting);
     all.filter(|stop| stop.side() == Some(Side::Sell)).collect()
 }
 
