@@ -1,4 +1,4 @@
-"""A bot whose records are newer than the backup from which its cluster was restored. It knows its stop by an id that the log has lost."""
+"""A bot whose records are newer than the backup from which its cluster was restored. It knows its orders by ids that the log has lost."""
 
 import unittest
 
@@ -10,11 +10,11 @@ SPOT_STOP = {"type": "STOP_LOSS", "quantity": "0.00099", "stopPrice": "59000"}
 FUTURES_STOP = {"algoType": "CONDITIONAL", "type": "STOP_MARKET", "quantity": "0.001", "reduceOnly": "true", "triggerPrice": "59000"}
 
 
-class Spot(unittest.TestCase):
+class Restored(unittest.TestCase):
     product = "spot"
     orders = stops = "order"
     id_field = "orderId"
-    stop = SPOT_STOP
+    after_backup = SPOT_STOP | {"side": "SELL"}
 
     def setUp(self):
         self.desk = desk = SecuredDesk(self, self.product)
@@ -25,7 +25,7 @@ class Spot(unittest.TestCase):
         eventually(lambda: desk.run("position list")[0])
         desk.run("backup run backups")
 
-        placed = port.ok(f"POST {self.stops}", self.stop, symbol=SYMBOL, side="SELL")
+        placed = port.ok(f"POST {self.stops}", self.after_backup, symbol=SYMBOL)
         self.lost = {"symbol": SYMBOL, self.id_field: placed[self.id_field]}
         port.holder.stop()
         desk.destroy(*HOSTS)
@@ -39,6 +39,19 @@ class Spot(unittest.TestCase):
         self.desk.wait_until_reconciled()
         return self.start_bot()
 
+
+class Purchase(Restored):
+    after_backup = BUY
+
+    def test_trades_of_the_symbol_have_its_fill(self):
+        port = self.restore()
+        eventually(lambda: port.ok("GET order", self.lost)["status"] == "FILLED")
+
+        trades = port.ok("GET myTrades", {"symbol": SYMBOL})
+        self.assertEqual([float(trade["qty"]) for trade in trades if trade["orderId"] == self.lost["orderId"]], [0.001])
+
+
+class Spot(Restored):
     def test_cancel_under_the_lost_id(self):
         desk, lost, port = self.desk, self.lost, self.restore()
         self.assertEqual(port.ok(f"GET {self.stops}", lost)[self.id_field], lost[self.id_field])
@@ -57,7 +70,7 @@ class Futures(Spot):
     product = "futures"
     orders, stops = "/fapi/v1/order", "/fapi/v1/algoOrder"
     id_field = "algoId"
-    stop = FUTURES_STOP
+    after_backup = FUTURES_STOP | {"side": "SELL"}
 
     def test_stop_triggers_before_the_restore(self):
         self.desk.market.move_to(58_000)

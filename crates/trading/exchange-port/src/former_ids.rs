@@ -11,8 +11,10 @@
 //! On Spot a restored order belongs to no strategy until it is adopted, so it is read from the log, not the
 //! view.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use parking_lot::Mutex;
 use tenure_client::v1::get_order_request::Which;
 use tenure_client::v1::{self, OrderType};
 use tokio::time::{sleep, timeout_at};
@@ -29,6 +31,21 @@ use crate::refusal::Refusal;
 /// The last digits of a client order id at the exchange are the order's id, in this base.
 const ID_DIGITS: usize = 9;
 const ID_BASE: u32 = 36;
+
+/// The restored orders that the bot has asked for by their former ids, which shows them to be its own.
+#[derive(Default)]
+pub(crate) struct ClaimedOrders(Mutex<BTreeMap<u64, Arc<Order>>>);
+
+impl ClaimedOrders {
+    /// Adds those of a symbol that `orders` lacks.
+    pub(crate) fn add_to(&self, orders: &mut Vec<Arc<Order>>, symbol: &str) {
+        for claimed in self.0.lock().values().filter(|order| order.terms.symbol == symbol) {
+            if orders.iter().all(|order| order.id != claimed.id) {
+                orders.push(claimed.clone());
+            }
+        }
+    }
+}
 
 impl Port {
     /// Reads the strategy's adopted and resized orders of one symbol or of all into the view, which lacks
@@ -71,7 +88,9 @@ impl Port {
         // A stop on futures that has triggered before the restore is found only as its order, and the bot
         // still asks for the stop. So the selector is tried on both forms.
         let forms = found.into_iter().flat_map(|order| [order.clone(), as_stop(order)]);
-        Ok(forms.filter_map(Order::from_api).find(|order| selector.selects(order)).map(Arc::new))
+        let order = forms.filter_map(Order::from_api).find(|order| selector.selects(order)).map(Arc::new);
+        self.claimed.0.lock().extend(order.iter().map(|order| (order.id, order.clone())));
+        Ok(order)
     }
 
     /// Cancels the restored order that had the selector's id, and returns it once the exchange has confirmed

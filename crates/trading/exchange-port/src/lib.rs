@@ -86,6 +86,7 @@ struct Port {
     /// The strategy's orders, as the log has them.
     view: view::View,
     placements: place::Placements,
+    claimed: former_ids::ClaimedOrders,
     disowned: disowned::Disowned,
     unconfirmed_cancels: cancel::UnconfirmedCancels,
     exchange: public::Exchange,

@@ -214,7 +214,8 @@ impl Port {
             .is_some_and(|from_ms| from_ms > self.view.complete_after_ms() + CLOCK_DIFFERENCE_MS_MAX);
 
         // The fills come from one order, from the view alone, or from a search of the log.
-        let orders = match params.number("orderId")? {
+        let order_id = params.number("orderId")?;
+        let mut orders = match order_id {
             Some(id) => {
                 let selector = Selector { id: Some(id), ..Selector::in_symbol(Some(symbol)) };
                 match self.find(&selector, deadline).await? {
@@ -227,6 +228,11 @@ impl Port {
             // `|_| false` never ends it early.
             None => self.search(Some(symbol), None, deadline, |_| false).await?.into_values().collect(),
         };
+
+        // Freqtrade looks for the fee of an order among the trades of its symbol.
+        if order_id.is_none() {
+            self.claimed.add_to(&mut orders, symbol);
+        }
 
         let fills = orders.iter().flat_map(|order| order.fills.iter().map(move |fill| (order, fill)));
         let rows = fills.map(|(order, fill)| (fill.trade_id, fill.time_ms, (order, fill)));
