@@ -48,11 +48,12 @@ fn journal_and_statement_equal_the_ledger_after_lost_events() {
         let report = trader.run("reconcile run").await?;
         ensure!(report[0]["agrees"] == true && report[0]["verified_until"].is_string(), "{report}");
 
-        // A sale of holdings would leave a strategy short, so the report offers none.
+        // The whole sale would leave the strategy short, so the report offers it only its position.
         trade_by_hand(&trader, "SELL", "0.1").await?;
         let refused = trader.attempt("reconcile run").await?.expect(8, "REFUSED")?.json()?;
         let next = refused[0]["discrepancies"][0]["next"].as_str().context("no next step")?;
-        ensure!(!next.contains("--strategy"), "{refused}");
+        ensure!(next.contains("--by -0.0998 --strategy manual "), "{refused}");
+        ensure!(next.ends_with("--by -0.1 --reason WHY"), "{refused}");
         trader.attempt(&format!("{assign} --dry-run")).await?.expect(6, "REFUSED")?;
 
         // A trade that has moved with its whole position cannot move again.
