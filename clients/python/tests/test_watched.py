@@ -20,6 +20,14 @@ from watched_desk import PERPETUAL, SPOT, WatchedDesk, run, tables, until
 
 from tenure.bridge.v1 import bridge_pb2, bridge_pb2_grpc
 
+BINDS_EARLY = """
+import os, socket, sys
+
+path = next(word for word in sys.argv if word.startswith("--socket=")).removeprefix("--socket=")
+socket.socket(socket.AF_UNIX).bind(path)
+os.execv(sys.executable, [sys.executable, *sys.argv[1:]])
+"""
+
 
 @pytest.fixture
 def new_desk(request, tmp_path_factory):
@@ -127,8 +135,14 @@ def test_setup_adds_a_bridge(new_desk, tmp_path):
             "setup", "account", folder, "far", "--ccxt=binance", f"--url={desk.url}", f"--key-file={key}", f"--python={python}", "--symbols", symbols
         )
 
+    # The file of this bridge's socket exists long before it listens.
+    early = tmp_path / "python"
+    early.write_text(f"#!{sys.executable}\n{BINDS_EARLY}")
+    early.chmod(0o700)
+
     before = (folder / "a/node.toml").read_text()
-    assert "does not start" in add(SPOT, tmp_path / "none").stderr and "ccxt's names" in add("BTCUSDT").stderr
+    assert "does not start" in add(SPOT, tmp_path / "none").stderr
+    assert "ccxt's names" in add("BTCUSDT", early).stderr
     assert (folder / "a/node.toml").read_text() == before
 
     added = add(SPOT)

@@ -16,6 +16,7 @@ use domain::trading::venue::Market;
 use node::config::bridge::{Bridge, BridgeMarket, KeyFile, Service};
 use node::{bridges, inspector};
 use tempfile::TempDir;
+use tokio::net::UnixStream;
 use tokio::time::{Instant, sleep};
 use toml_edit::{Array, DocumentMut, InlineTable, Key, value};
 use venue::{KeySlot, Purpose, Venue};
@@ -279,7 +280,8 @@ impl Running {
 
     async fn until_listening(&mut self) -> Result<()> {
         let deadline = Instant::now() + START_TIMEOUT;
-        while !self.bridge.socket.exists() {
+        // The socket's file exists a moment before the bridge listens on it.
+        while UnixStream::connect(&self.bridge.socket).await.is_err() {
             if self.child.try_wait()?.is_some() || Instant::now() > deadline {
                 let log = disk::read(&self.directory.path().join("log"))?.unwrap_or_default();
                 return Err(not_started(log.lines().last().unwrap_or("it does not listen")));
