@@ -116,6 +116,7 @@ impl Order {
 pub(crate) struct Trade {
     pub account: String,
     pub symbol: String,
+    pub order_id: u64,
     pub qty: String,
     #[serde(alias = "buyer")]
     pub is_buyer: bool,

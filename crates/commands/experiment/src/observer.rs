@@ -232,8 +232,9 @@ impl Observer {
         if path == "/price" {
             self.prices.follow(&body);
         }
+        self.note_order_by_hand(path, &answer);
         if let Some(twin) = self.twin {
-            twin.post(path, body).await.context("at the twin's exchange")?;
+            self.note_order_by_hand(path, &twin.post(path, body).await.context("at the twin's exchange")?);
         }
 
         // A new skew applies to the requests after the last one that has a time of the old clock.
@@ -249,12 +250,14 @@ impl Observer {
                 evidence.skews_ms.extend([(last_old.map_or(0, |request| request.number), skew_ms)])
             });
         }
+        Ok(answer)
+    }
 
-        // An order that a fault places is not in the log, and must not count as a mismatch.
+    /// Records an order that a fault has placed, which must not count as one of a bot.
+    fn note_order_by_hand(&self, path: &str, answer: &serde_json::Value) {
         if let ("/orders", Some(id)) = (path, answer["clientOrderId"].as_str()) {
             self.evidence.send_modify(|evidence| evidence.by_hand.extend([id.to_owned()]));
         }
-        Ok(answer)
     }
 
     /// Reads each node's count of fenced requests. A node that does not answer keeps its last count.

@@ -376,6 +376,7 @@ impl Trial<'_> {
                 [own, of_twin],
                 &twin.account,
                 &log.orders,
+                &self.observer.evidence.borrow().by_hand,
                 prices,
                 steady_ms,
             ));

@@ -1,6 +1,6 @@
 //! The differences between the bot and its twin: a table for people, and the checks of the limits on them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use domain::Decimal;
 use serde::Serialize;
@@ -38,15 +38,16 @@ pub(crate) struct Comparison {
 
 impl Comparison {
     /// `ledgers` are those of the bot's exchange and of the twin's. `log` has the orders that the cluster has
-    /// denied, which no exchange has seen.
+    /// denied, which no exchange has seen. `by_hand` has the client order ids of the owner's orders.
     pub(crate) fn new(
         ledgers: [&Ledger; 2],
         account: &str,
         log: &[v1::Order],
+        by_hand: &BTreeSet<String>,
         prices: &Prices,
         steady_ms: i64,
     ) -> Self {
-        let [mut bot, twin] = ledgers.map(|ledger| Side::of(ledger, account, prices));
+        let [mut bot, twin] = ledgers.map(|ledger| Side::of(ledger, account, by_hand, prices));
         for order in log.iter().filter(|order| order.status() == v1::OrderStatus::Denied) {
             let code = order.reason().split(':').next().unwrap_or_default();
             *bot.refusals.entry(format!("the cluster: {code}")).or_default() += 1;
@@ -139,7 +140,7 @@ impl Comparison {
 }
 
 impl Side {
-    fn of(ledger: &Ledger, account: &str, prices: &Prices) -> Self {
+    fn of(ledger: &Ledger, account: &str, by_hand: &BTreeSet<String>, prices: &Prices) -> Self {
         // A request that a fault has answered has neither a status nor, in a maintenance, an account.
         let requests =
             || ledger.requests.iter().filter(|it| it.account.as_deref().is_none_or(|it| it == account));
@@ -151,7 +152,7 @@ impl Side {
         }
 
         Self {
-            record: Record::of(ledger, account, |product, symbol| prices.of(product, symbol)),
+            record: Record::of(ledger, account, by_hand, |product, symbol| prices.of(product, symbol)),
             orders: requests().filter(|request| request.placed_order()).count(),
             refusals,
         }

@@ -37,6 +37,8 @@ pub(super) struct Record {
 
 enum Change<'a> {
     Trade(&'a Trade),
+    /// The owner sells this quantity on Spot, which can be the bot's coins or the holdings.
+    SaleByHand(f64),
     /// A stop begins or, with a quantity below zero, ends. It closes a long position if it sells.
     Cover {
         sells: bool,
@@ -49,6 +51,8 @@ enum Change<'a> {
 struct Position {
     /// Without the remainders of earlier round trips. Negative if it is short.
     quantity: f64,
+    /// The part that was sold by hand. The bot does not know that, and sells it again from the holdings.
+    sold_by_hand: f64,
     peak: f64,
     price: f64,
     /// The quantities of the stops that buy, and of those that sell.
@@ -58,10 +62,16 @@ struct Position {
 }
 
 impl Record {
-    /// `price_of` returns the last price of a symbol on a market.
-    pub(super) fn of(ledger: &Ledger, account: &str, price_of: impl Fn(&str, &str) -> Option<f64>) -> Record {
+    /// `by_hand` has the client order ids of the owner's orders. `price_of` returns the last price of a
+    /// symbol on a market.
+    pub(super) fn of(
+        ledger: &Ledger,
+        account: &str,
+        by_hand: &BTreeSet<String>,
+        price_of: impl Fn(&str, &str) -> Option<f64>,
+    ) -> Record {
         let mut record = Record::default();
-        for (key, mut changes) in changes_of(ledger, account) {
+        for (key, mut changes) in changes_of(ledger, account, by_hand) {
             changes.sort_by_key(|(at_ms, _)| *at_ms);
             record.profit += profit_of(&changes, price_of(key.0, &key.1));
             record.replay(&key, &changes, ledger.now_ms);
@@ -109,6 +119,16 @@ impl Position {
             Change::Trade(trade) => {
                 self.quantity += received(trade);
                 self.price = number(&trade.price);
+
+                // Those holdings are no short position.
+                let sold_again = self.sold_by_hand.min(-self.quantity).max(0.0);
+                self.quantity += sold_again;
+                self.sold_by_hand -= sold_again;
+            }
+            Change::SaleByHand(quantity) => {
+                let taken = quantity.min(self.quantity).max(0.0);
+                self.quantity -= taken;
+                self.sold_by_hand += taken;
             }
             Change::Cover { sells, quantity } => self.cover[usize::from(sells)] += quantity,
         }
@@ -135,12 +155,26 @@ impl Position {
 }
 
 /// Returns the trades and the changes of cover of each position, with their times.
-fn changes_of<'a>(ledger: &'a Ledger, account: &str) -> BTreeMap<Key, Vec<(i64, Change<'a>)>> {
+fn changes_of<'a>(
+    ledger: &'a Ledger,
+    account: &str,
+    by_hand: &BTreeSet<String>,
+) -> BTreeMap<Key, Vec<(i64, Change<'a>)>> {
+    // On futures the owner and the bot share one position. On Spot the owner has coins of their own.
+    let of_owner = ledger.spot.orders.iter().filter(|order| by_hand.contains(&order.client_order_id));
+    let of_owner = BTreeSet::from_iter(of_owner.map(|order| ("spot", &order.symbol, order.order_id)));
+
     let mut changes: BTreeMap<Key, Vec<_>> = BTreeMap::new();
     for (product, market) in [("spot", &ledger.spot), ("futures", &ledger.futures)] {
         for trade in market.trades.iter().filter(|trade| trade.account == account) {
             let key = (product, trade.symbol.clone(), trade.position_side.clone());
-            changes.entry(key).or_default().push((trade.time, Change::Trade(trade)));
+            let change = match (of_owner.contains(&(product, &trade.symbol, trade.order_id)), trade.is_buyer)
+            {
+                (false, _) => Change::Trade(trade),
+                (true, false) => Change::SaleByHand(number(&trade.qty)),
+                (true, true) => continue,
+            };
+            changes.entry(key).or_default().push((trade.time, change));
         }
     }
 
@@ -236,7 +270,8 @@ mod tests {
     fn record(spot: Value, futures: Value) -> Record {
         let (spot, futures) =
             (serde_json::from_value(spot).unwrap(), serde_json::from_value(futures).unwrap());
-        Record::of(&Ledger { now_ms: 100, spot, futures, ..Ledger::default() }, "main", |_, _| Some(80.0))
+        let ledger = Ledger { now_ms: 100, spot, futures, ..Ledger::default() };
+        Record::of(&ledger, "main", &["hand".into()].into(), |_, _| Some(80.0))
     }
 
     fn spans(list: &[(Key, Span)]) -> Vec<Span> {
@@ -252,6 +287,29 @@ mod tests {
         assert_eq!(spans(&record.without_stop), [(10, 12), (20, 31), (60, 100)]);
         assert_eq!(spans(&record.round_trips), [(10, 100)]);
         assert_eq!(record.profit, -42.0);
+    }
+
+    /// The stop sells the whole position, although the owner has sold a part.
+    #[test]
+    fn trades_by_hand_need_no_stop() {
+        let by_hand = |mut trade: Value| {
+            trade["orderId"] = 7.into();
+            trade
+        };
+        let trades = [
+            trade(10, 1.0, "100"),
+            by_hand(trade(20, -0.4, "100")),
+            trade(50, -1.0, "90"),
+            by_hand(trade(60, 5.0, "90")),
+            by_hand(trade(70, -9.0, "90")),
+        ];
+        let order = json!({"symbol": "ETHUSDT", "orderId": 7, "clientOrderId": "hand"});
+        let orders = [stop(12, "1", "FILLED", 50, 50), order];
+        let record = record(json!({"trades": trades, "orders": orders}), json!({}));
+
+        assert_eq!(spans(&record.without_stop), [(10, 12)]);
+        assert_eq!(spans(&record.round_trips), [(10, 50)]);
+        assert_eq!(record.profit, -12.0);
     }
 
     #[test]
