@@ -11,12 +11,12 @@ use std::fmt::Display;
 
 use domain::desk::protection;
 use domain::desk::status::{self, GatewayAccount, RiskProblem};
-use domain::orders::OrderId;
 use domain::orders::order::{Order, TermAndTime};
+use domain::orders::{OrderId, Side};
 use domain::trading::balance::{Balance, Balances};
 use domain::trading::journal::Books;
 use domain::trading::journal::progress::Compared;
-use domain::trading::{BlockCause, Holder, PositionKey, Total};
+use domain::trading::{BlockCause, Holder, PositionKey, Total, Unassigned};
 use domain::{AccountId, Asset, State, StrategyId, Symbol};
 use planted::Bug;
 use wire::v1;
@@ -266,7 +266,7 @@ fn way_to_assign(state: &State, key: &PositionKey, from: &str) -> String {
     // the holdings, so their parts come first.
     let strategies = trading.configuration.strategies().map(|strategy| &strategy.id);
     if assignment::is_sale_of_holdings(trading, key, quantity, strategies) {
-        return match largest_position(state, key) {
+        return match largest_in_doubt(state, key) {
             Some((held, strategy)) => format!(
                 "if it has closed the position of {strategy}: {adjust} {} --strategy {strategy} --reason WHY; \
                  if it has sold only holdings: {to_holdings}",
@@ -284,11 +284,13 @@ fn way_to_assign(state: &State, key: &PositionKey, from: &str) -> String {
     format!("{adjust} {quantity} [--strategy S] --reason WHY")
 }
 
-/// Returns the largest position that a strategy has in the symbol of `key`; `None` if all are dust.
-fn largest_position<'a>(state: &'a State, key: &PositionKey) -> Option<(Total, &'a StrategyId)> {
+/// Returns the most that the sales by hand in `key` can have taken from one strategy; `None` if that is dust.
+/// Coins that it has bought later do not count.
+fn largest_in_doubt<'a>(state: &'a State, key: &PositionKey) -> Option<(Total, &'a StrategyId)> {
     let positions = state.trading().configuration.strategies().filter_map(|strategy| {
         let position = key.held_by(Holder::Strategy(strategy.id.clone()));
-        let held = state.trading().quantity(&position);
+        let in_doubt = state.desk().risk().unassigned_against(&position, Side::Sell, Unassigned::ByHand);
+        let held = state.trading().quantity(&position).min(in_doubt);
         (!state.desk().is_dust(&position, held)).then_some((held, &strategy.id))
     });
     positions.max()

@@ -114,13 +114,15 @@ async fn second_bot_needs_named_orders() {
     assert_needs_orders(&fixture, order).await;
 }
 
-/// The owner has closed both positions with one order, and sold some of the holdings with it.
+/// The owner has closed both positions with one order, and sold some of the holdings with it. Coins that came
+/// later cannot have been among those.
 #[tokio::test(flavor = "multi_thread")]
 async fn large_sale_is_advised_in_parts() {
     let fixture = shared_desk().await;
     fixture.give_coins("mm", "0.3").await;
     fixture.give_coins("other", "0.5").await;
     fixture.run(filled(OrderName::Venue(name("900")), Side::Sell)).await;
+    fixture.give_coins("mm", "0.1").await;
     let accounts = Accounts::new(fixture.replica.clone(), Arc::new(|| WALL_MS));
 
     for (unassigned, by, strategy) in [("-1", "-0.5", "other"), ("-0.5", "-0.3", "mm"), ("-0.2", "-0.2", "")]
