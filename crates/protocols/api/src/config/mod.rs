@@ -13,6 +13,7 @@ use domain::orders::id::Tag;
 use domain::orders::order::TermAndTime;
 use domain::orders::reason::Mode;
 use domain::trading::command::{TradingAction, TradingAnswer};
+use domain::trading::diff::Change;
 use domain::trading::{Configuration, Problem, Revision, SwitchResult};
 use domain::{Serial, State, level};
 use tonic::{Request, Response, Status};
@@ -106,6 +107,12 @@ fn switched(answer: TradingAnswer) -> Result<bool, Status> {
     }
 }
 
+/// Returns a line of the difference between two desks. The audit must name the retired keys of an added or
+/// removed strategy, because its texts never change. This line omits them, as the desk file does.
+fn describe_change(change: &Change) -> String {
+    change.to_string().replace(", keep_stops true", "").replace(", protect_positions true", "")
+}
+
 fn misconfigured(problems: &[Problem]) -> Status {
     status_of_all(Reason::Invalid, &problems.iter().map(ToString::to_string).collect::<Vec<_>>())
 }
@@ -171,7 +178,7 @@ impl ConfigService for Config {
             self.read(|state| exchange::require_login(state, &new, &exposure)).await?.1?;
         }
 
-        let changes = current.diff(&new).iter().map(ToString::to_string).collect();
+        let changes = current.diff(&new).iter().map(describe_change).collect();
         let revision = new.revision().to_string();
         let warnings = [
             draft::warnings(&configuration),

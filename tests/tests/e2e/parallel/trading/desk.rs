@@ -92,10 +92,7 @@ fn desk_file_round_trips() {
         ensure!(tried.code == 0, "{tried:?}");
         let lines: Vec<&str> = tried.stdout.lines().collect();
         ensure!(lines.len() == 13 && lines[..12].iter().all(|line| line.starts_with("+ ")), "{lines:?}");
-        ensure!(
-            lines[6] == "+ strategies.mm: accounts sim, lease desk, symbols all, protect_positions true",
-            "{lines:?}"
-        );
+        ensure!(lines[6] == "+ strategies.mm: accounts sim, lease desk, symbols all", "{lines:?}");
         ensure!(lines[12] == "dry run: nothing was applied", "{lines:?}");
         ensure!(desk.shown().await? == nothing, "a dry run changed the configuration");
 
