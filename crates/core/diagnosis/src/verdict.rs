@@ -343,7 +343,8 @@ impl<'a> AccountDesk<'a> {
                 (code, block.to_string(), block.cause.remedy())
             }
             Obstacle::DiskLow => {
-                (Code::DiskLow, "no majority of the nodes has free disk space".into(), "free disk space")
+                let what = "no majority of the nodes has free disk space: only stops and exits pass";
+                (Code::DiskLow, what.into(), "free disk space")
             }
             Obstacle::OrderStoreFull => (
                 Code::OrderStoreFull,
