@@ -34,14 +34,14 @@ const ID_BASE: u32 = 36;
 
 /// The restored orders that the bot has asked for by their former ids, which shows them to be its own.
 #[derive(Default)]
-pub(crate) struct ClaimedOrders(Mutex<BTreeMap<u64, Arc<Order>>>);
+pub(crate) struct RecognizedOrders(Mutex<BTreeMap<u64, Arc<Order>>>);
 
-impl ClaimedOrders {
+impl RecognizedOrders {
     /// Adds those of a symbol that `orders` lacks.
     pub(crate) fn add_to(&self, orders: &mut Vec<Arc<Order>>, symbol: &str) {
-        for claimed in self.0.lock().values().filter(|order| order.terms.symbol == symbol) {
-            if orders.iter().all(|order| order.id != claimed.id) {
-                orders.push(claimed.clone());
+        for restored in self.0.lock().values().filter(|order| order.terms.symbol == symbol) {
+            if orders.iter().all(|order| order.id != restored.id) {
+                orders.push(restored.clone());
             }
         }
     }
@@ -89,7 +89,7 @@ impl Port {
         // still asks for the stop. So the selector is tried on both forms.
         let forms = found.into_iter().flat_map(|order| [order.clone(), as_stop(order)]);
         let order = forms.filter_map(Order::from_api).find(|order| selector.selects(order)).map(Arc::new);
-        self.claimed.0.lock().extend(order.iter().map(|order| (order.id, order.clone())));
+        self.recognized.0.lock().extend(order.iter().map(|order| (order.id, order.clone())));
         Ok(order)
     }
 

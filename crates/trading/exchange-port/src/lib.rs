@@ -86,7 +86,7 @@ struct Port {
     /// The strategy's orders, as the log has them.
     view: view::View,
     placements: place::Placements,
-    claimed: former_ids::ClaimedOrders,
+    recognized: former_ids::RecognizedOrders,
     disowned: disowned::Disowned,
     unconfirmed_cancels: cancel::UnconfirmedCancels,
     exchange: public::Exchange,

@@ -231,7 +231,7 @@ impl Port {
 
         // Freqtrade looks for the fee of an order among the trades of its symbol.
         if order_id.is_none() {
-            self.claimed.add_to(&mut orders, symbol);
+            self.recognized.add_to(&mut orders, symbol);
         }
 
         let fills = orders.iter().flat_map(|order| order.fills.iter().map(move |fill| (order, fill)));

@@ -20,7 +20,7 @@ use crate::cluster::{Deadline, configuration};
 use crate::desk::Desk;
 use crate::dialect::Dialect;
 use crate::disowned::Disowned;
-use crate::former_ids::ClaimedOrders;
+use crate::former_ids::RecognizedOrders;
 use crate::key::Key;
 use crate::limits::{BACKGROUND_PAUSE, START_TIMEOUT};
 use crate::place::Placements;
@@ -241,7 +241,7 @@ impl Settings {
             key: Key::random(),
             view: View::new(dialect.order_events),
             placements: Placements::default(),
-            claimed: ClaimedOrders::default(),
+            recognized: RecognizedOrders::default(),
             disowned: Disowned::default(),
             unconfirmed_cancels: UnconfirmedCancels::default(),
             exchange,
