@@ -438,6 +438,21 @@ fn sale_of_covered_part_loses_no_stop() {
     sold(9).has(&[Harm::LostStopUnreported]);
 }
 
+/// The stop for 10 expires, and an entry adds 5 before the next stop.
+#[test]
+fn later_entry_has_lost_no_stop() {
+    let replaced = |quantity: i64| {
+        let added = protected().stop_expires().trade("entry", "trend", 5, NOW + 1);
+        added
+            .asks(Purpose::Entry, NOW, Answer::Accepted("entry".into()))
+            .asks(Purpose::Stop, NOW + 2, Answer::Accepted("next".into()))
+            .order("next", "trend", -quantity, NOW + 2, NEVER)
+            .status(NOW + NOTICE_MS, "", "")
+    };
+    replaced(10).has(&[]);
+    replaced(8).has(&[Harm::LostStopUnreported]);
+}
+
 #[test]
 fn failing_exits_need_a_problem() {
     let failing = || {

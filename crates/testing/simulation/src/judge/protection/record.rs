@@ -269,13 +269,16 @@ impl Record {
     }
 
     fn uncovered(&self, strategy: &str, at_ms: u64) -> Decimal {
+        self.position(strategy, at_ms).abs() - self.covered(strategy, at_ms)
+    }
+
+    fn covered(&self, strategy: &str, at_ms: u64) -> Decimal {
         let position = self.position(strategy, at_ms);
         let stops = self.stops().filter(|stop| {
             let is_against = stop.quantity * position < Decimal::ZERO;
             stop.strategy == strategy && is_against && (stop.placed_ms..stop.cover_end_ms()).contains(&at_ms)
         });
-        let covered: Decimal = stops.map(|stop| stop.quantity.abs()).sum();
-        position.abs() - covered
+        stops.map(|stop| stop.quantity.abs()).sum()
     }
 
     /// Returns the time for which the end of a stop has left its position bare; `None` if it did not.
@@ -287,10 +290,15 @@ impl Record {
             return None;
         }
 
-        // A stop can have covered only a part. The rest was bare before, so the next stop need not cover it.
-        let before = self.uncovered(&stop.strategy, start - 1).max(Decimal::ZERO);
+        // The next stop need not cover what never had one: the part that was bare before, and later entries.
+        let bare_before = self.uncovered(&stop.strategy, start - 1).max(Decimal::ZERO);
+        let covered_before = self.covered(&stop.strategy, start - 1);
+        let lost_at = |at_ms| {
+            let newly_bare = self.uncovered(&stop.strategy, at_ms) - bare_before;
+            newly_bare.min(covered_before - self.covered(&stop.strategy, at_ms))
+        };
         let own_stops = self.stops().filter(|next| next.strategy == stop.strategy).map(|next| next.placed_ms);
-        let returns = own_stops.filter(|at_ms| self.uncovered(&stop.strategy, *at_ms) - before <= self.dust);
+        let returns = own_stops.filter(|at_ms| lost_at(*at_ms) <= self.dust);
 
         // Only a new stop or a trade can end that time. Otherwise it lasts until the end of the run.
         let sales = self.changes_ms(&stop.strategy).filter(|at_ms| !self.is_bare(&stop.strategy, *at_ms));

@@ -127,7 +127,10 @@ pub(super) async fn record_ledger(load: &ProtectionLoad, random: StdRng) {
         order.is_by_hand = order.id.starts_with(by_hand::PREFIX);
 
         tracing::info!("{} {order:?}", order.placed_ms);
-        record.trades.extend(trades(market(load, &ledger), &order));
+        for trade in trades(market(load, &ledger), &order) {
+            tracing::info!("{} {trade:?}", trade.at_ms);
+            record.trades.push(trade);
+        }
         record.orders.push(order);
     }
 }
