@@ -322,6 +322,8 @@ scripts! { Script, "tests/desk_log",
     stand_in_never_buys_on_spot
     stand_in_obeys_operator
     stand_in_of_unknown_trader
+    stand_in_outlasts_all_stops
+    stand_in_outlasts_brief_all_stops
     stand_in_outlasts_filled_target
     stand_in_outlasts_flatten
     stand_in_outlasts_its_strategy

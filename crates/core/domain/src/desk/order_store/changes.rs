@@ -86,15 +86,14 @@ pub(crate) fn follow_position(desk: &mut DeskMut<'_>, position: &PositionKey) {
 /// Drops the cancels of an open order, so that they are not repeated. The venue reports one that it has
 /// carried out.
 pub(crate) fn take_back_cancels(desk: &mut DeskMut<'_>, id: OrderId) {
-    let Some(order) = desk.orders.get(id) else { return };
-    if order.end_at_venue().is_some() || order.cancels.is_empty() {
-        return;
+    let Some(order) = desk.orders.get(id).filter(|order| order.end_at_venue().is_none()) else { return };
+    if !order.cancels.is_empty() {
+        let mut order = (**order).clone();
+        order.cancels.clear();
+        order.changed(desk.clock.serial, desk.clock.now);
+        put_order(desk, order);
     }
-
-    let mut order = (**order).clone();
-    order.cancels.clear();
-    order.changed(desk.clock.serial, desk.clock.now);
-    put_order(desk, order);
+    kill_switch::note_kept_stop(desk, id);
 }
 
 /// Takes back the cancel of an order whose conditional replacement was never placed. If the venue has

@@ -189,7 +189,8 @@ pub(crate) fn spare_stops(desk: &mut DeskMut<'_>, orders: impl Iterator<Item = O
     let is_spared = |order: &&Row| {
         let is_by_cluster =
             matches!(protection::position_losing_stop(desk.view(), order), Some((_, StopEnd::ByCluster)));
-        is_by_cluster && !kill_switch::is_abandoned(desk.view(), order)
+        // The release can come before the mass cancel has reached a stop.
+        order.cancels.is_empty() || is_by_cluster && !kill_switch::is_abandoned(desk.view(), order)
     };
     let spared = orders.filter_map(|id| desk.orders.get(id)).filter(is_spared).map(|order| order.id);
 
