@@ -6,7 +6,7 @@
 
 use std::time::Duration;
 
-use domain::desk::status;
+use domain::desk::status::{self, Advice};
 use domain::orders::id::OrderId;
 use domain::orders::intent::Intent;
 use domain::orders::reason::{Fault, Field, Limit, Mode, Reason};
@@ -19,6 +19,7 @@ use crate::keys::wrong_database_hint;
 use crate::order::Orders;
 use crate::order::view::View;
 use crate::refusal::{from_reasons, with_hints, with_retry_time};
+use crate::risk::stops;
 
 /// Returns the refusal for an order that does not exist.
 pub(super) fn unknown_order() -> Status {
@@ -49,9 +50,14 @@ impl Orders {
         }
 
         let explain = |view: View<'_>| {
-            let advice = status::advice(view.state.desk(), intent, replaced, reasons)
-                .into_iter()
-                .map(|advice| advice.to_string());
+            let describe = |advice: Advice| match &advice {
+                Advice::GiveCoins(position) => {
+                    stops::restored_coins(view.state, position).unwrap_or_else(|| advice.to_string())
+                }
+                _ => advice.to_string(),
+            };
+            let advice =
+                status::advice(view.state.desk(), intent, replaced, reasons).into_iter().map(describe);
             let is_by_quantity = replaced.is_none() && !intent.is_by_amount();
             let quantity = if is_by_quantity { passing_quantity(view, intent, reasons) } else { None };
             quantity.into_iter().chain(advice).collect::<Vec<_>>()

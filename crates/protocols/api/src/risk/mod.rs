@@ -23,7 +23,7 @@ pub(crate) mod cancels;
 mod code;
 pub(crate) mod outside;
 mod shorts;
-mod stops;
+pub(crate) mod stops;
 mod upgrade;
 
 pub use code::RiskCode;

@@ -171,6 +171,13 @@ pub(super) fn excess_sales(state: &State, position: &PositionKey) -> Description
         );
         return (what, advice.to_string());
     }
+    if let Some(next) = restored_coins(state, position) {
+        let what = format!(
+            "long_only keeps refusing the stops or sales of {}, whose purchase may be newer than the backup",
+            named(position)
+        );
+        return (what, next);
+    }
 
     (
         format!(
@@ -182,6 +189,20 @@ pub(super) fn excess_sales(state: &State, position: &PositionKey) -> Description
             position.account, position.symbol
         ),
     )
+}
+
+/// Returns the advice for a strategy that lacks coins while restored purchases in its symbol are unassigned.
+pub(crate) fn restored_coins(state: &State, position: &PositionKey) -> Option<String> {
+    let strategy = position.holder.strategy()?;
+    let restored = position.held_by(Holder::Restored);
+    let bought = state.trading().held(&restored);
+
+    (!state.desk().is_dust(&restored, bought)).then(|| {
+        format!(
+            "restored purchases of {bought} belong to no strategy; if they are the bot's: `tenure journal assign {} --from restored --strategy {strategy} --reason WHY`",
+            options(position)
+        )
+    })
 }
 
 /// Describes how a stop has ended without a fill.

@@ -7,6 +7,7 @@ use domain::orders::command::{OrderAction, OrderAnswer};
 use domain::orders::id::{ClientOrderId, Tag};
 use domain::orders::report::{OrderName, ReportSource, Terms};
 use domain::orders::{OrderId, OrderType, PositionSide, Report, Side};
+use domain::trading::Subject;
 use domain::trading::balance::BalanceEntry;
 use domain::trading::command::TradingAction;
 use domain::trading::strategy::Strategy;
@@ -112,6 +113,33 @@ async fn shared_symbol_needs_named_orders() {
 async fn second_bot_needs_named_orders() {
     let (fixture, order) = restored(true).await;
     assert_needs_orders(&fixture, order).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn refused_sale_names_restored_purchase() {
+    let (fixture, _) = restored(false).await;
+    let mut desk = fixture.replica.local().trading().configuration.draft();
+    desk.strategies.iter_mut().for_each(|strategy| strategy.limits.long_only = Some(true));
+    fixture.configure(desk).await;
+    fixture
+        .trading(TradingAction::SetKillSwitch { subject: Subject::All, engaged: false, audit: audit() })
+        .await;
+
+    let (key, holder) = (Key::new(0, *b"other"), (*b"bot").into());
+    let granted = fixture.run(Action::Acquire { key, holder, ttl_ms: 600_000, take_over: false }).await;
+    let Answer::Lease { lease: Some(lease), .. } = granted else { panic!("{granted:?}") };
+
+    let sale = v1::NewOrder {
+        side: v1::Side::Sell.into(),
+        strategy: "other".into(),
+        lease: "other".into(),
+        token: lease.token.as_u64(),
+        ..fixture.gateway_order("exit")
+    };
+    let refused = fixture.submit(sale).await.unwrap_err();
+    let cure =
+        "tenure journal assign --account desk --symbol BTCUSDT --from restored --strategy other --reason WHY";
+    assert!(refused.message().contains(cure), "{refused:?}");
 }
 
 /// The owner has closed both positions with one order, and sold some of the holdings with it. Coins that came
