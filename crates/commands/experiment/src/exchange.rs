@@ -14,6 +14,7 @@ use venue_sim::Options;
 use venue_sim::engine::Symbol;
 use venue_sim::identity::{ACCOUNT, HEDGE};
 use venue_sim::memory::Memory;
+use wire::v1;
 
 use crate::desk::{Desk, SYMBOLS_MAX};
 use crate::fault::Control;
@@ -139,6 +140,11 @@ pub(crate) async fn rehearse(control: &Control, desk: &Desk) -> Result<(), Strin
     options.spot.symbols = Symbol::many(desk.symbol_count());
     options.futures.symbols = Symbol::many_futures(desk.symbol_count());
     options.accounts.push(HEDGE);
+    for (account, _) in desk.accounts() {
+        let mode = account.futures.as_ref().map(|futures| futures.position_mode());
+        options.futures_accounts.entry(account.id.clone()).or_default().hedge_mode =
+            mode == Some(v1::PositionMode::Hedge);
+    }
 
     let (exchange, serve) = Memory::new(options, Arc::new(node::host::wall_ms));
     tokio::spawn(serve);
@@ -160,8 +166,8 @@ pub(crate) async fn rehearse(control: &Control, desk: &Desk) -> Result<(), Strin
             .and_then(|answer| answer["error"].as_str())
             .or(error.lines().next())
             .unwrap_or("");
-        // The order exists only in the run.
-        if !problem.starts_with("no such open order") {
+        // Orders and positions exist only in the run.
+        if !problem.starts_with("no such open order") && problem != "ReduceOnly Order is rejected." {
             return Err(format!("the exchange refuses exchange.{key} for {}: {problem}", control.path));
         }
     }
@@ -234,4 +240,26 @@ pub(crate) async fn http(
     let (head, body) = answer.split_once("\r\n\r\n").unwrap_or_default();
     ensure!(head.split(' ').nth(1) == Some("200"), "{method} {path} was refused: {body}");
     Ok(body.to_owned())
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use super::*;
+    use crate::fault::Body;
+
+    #[tokio::test]
+    async fn rehearsal_has_position_mode_of_desk() {
+        let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../../cluster/desk-futures.toml");
+        let desk = Desk::read(file).unwrap();
+        let sale = |side: &str| {
+            let body = json!({"product": "futures", "account": "hedge", "symbol": "BTCUSDT", "side": "SELL",
+                              "positionSide": side, "type": "MARKET", "quantity": "0.003"});
+            Control { path: "/orders".into(), body: Body(body), undo: None }
+        };
+
+        assert_eq!(rehearse(&sale("LONG"), &desk).await, Ok(()));
+        assert!(rehearse(&sale("BOTH"), &desk).await.unwrap_err().contains("position side"));
+    }
 }
