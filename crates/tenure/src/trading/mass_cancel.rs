@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::warn;
-use tenure_client::Client;
+use tenure_client::{Cause, Client};
 use tenure_json::switch::{KillSwitch, MassCancel};
 use tokio::time::{Instant, sleep, timeout};
 use wire::switch::Scope;
@@ -199,9 +199,11 @@ pub(super) fn counts(progress: &MassCancel) -> String {
             1 => "1 closing order".to_owned(),
             count => format!("{count} closing orders"),
         });
+        let dust = flatten.rests.iter().filter(|rest| rest.typed_cause() == Some(Cause::Dust)).count();
         for (count, one, several) in [
             (flatten.pending_accounts.len(), "account pending", "accounts pending"),
-            (flatten.rests.len() + flatten.direct.len(), "position left", "positions left"),
+            (flatten.rests.len() + flatten.direct.len() - dust, "position left", "positions left"),
+            (dust, "remainder of dust", "remainders of dust"),
         ] {
             match count {
                 0 => {}
