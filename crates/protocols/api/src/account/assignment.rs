@@ -79,7 +79,9 @@ pub(super) fn preview(
     {
         return Err(Reason::Refused.status(format!(
             "strategy {other} may have traded {symbol} too, so name the orders of strategy {to} with --orders; \
-             its bot's log has their ids"
+             its bot's log has their ids. Move a trade that the journal lists without an order by \
+             tenure position adjust {} --from restored --strategy {to} --by QUANTITY --reason WHY",
+            position::options(&source),
         )));
     }
 

@@ -179,7 +179,10 @@ impl Day {
 
         match self.cluster.accounts().assign(Request::new(request.clone())).await {
             Err(refusal) if refusal.message().contains("with --orders") => {
-                self.assign_each_order(request).await?
+                self.assign_each_order(&request).await?;
+                if self.is_last_resort {
+                    self.adjust_rest(request).await?;
+                }
             }
             assigned => _ = assigned?,
         }
@@ -189,7 +192,7 @@ impl Day {
 
     /// Assigns the orders one by one. The journal also lists those that are assigned already, which are
     /// refused.
-    async fn assign_each_order(&mut self, request: v1::AssignRequest) -> Result<(), Status> {
+    async fn assign_each_order(&mut self, request: &v1::AssignRequest) -> Result<(), Status> {
         let mut rows = self.cluster.journal().await;
         rows.retain(|row| row.kind == "trade" && row.symbol() == request.symbol && row.strategy.is_none());
 
@@ -202,6 +205,21 @@ impl Day {
             }
         }
         Ok(())
+    }
+
+    /// Moves the restored trades that have no order, as the refusal of their assignment advises.
+    async fn adjust_rest(&self, assignment: v1::AssignRequest) -> Result<(), Status> {
+        let v1::AssignRequest { account, strategy, symbol, from, reason, .. } = assignment;
+        let lines = self.cluster.report().await.discrepancies;
+        let mut rests = lines.iter().filter(|line| line.code == "restored_position");
+        let Some((by, _)) = rests.find_map(|line| line.what.split_once(&format!(" in {symbol} "))) else {
+            return Ok(());
+        };
+
+        let by = by.into();
+        let request =
+            v1::AdjustPositionRequest { account, strategy, symbol, by, from, reason, ..Default::default() };
+        self.cluster.accounts().adjust_position(Request::new(request)).await.map(drop)
     }
 
     async fn last_unassigned_order(&self, symbol: &str) -> Option<u64> {
