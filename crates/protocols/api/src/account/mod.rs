@@ -221,6 +221,7 @@ impl AccountService for Accounts {
         let id = WriteId::of(Method::AccountAcceptFinding, &request);
         let v1::AcceptFindingRequest { id: finding, reason, request_id: _ } = request.into_inner();
         let audit = self.audit("reconcile accept", String::new(), reason)?;
+        self.read(|state, _| finding::require_current(state, Serial(finding))).await?;
 
         let accept = TradingAction::AcceptFinding { id: Serial(finding), audit };
         let (header, answer) = propose_trading(&self.replica, &id, accept).await?;

@@ -1,13 +1,19 @@
 //! Tests of `Resolve`, and of the reasons that unresolved and unsent orders show.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use domain::FeatureLevel;
+use api::Accounts;
 use domain::orders::Fact;
 use domain::orders::report::{Text, UnknownCause, VenueStatus};
+use domain::trading::balance::{BalanceEntry, Difference};
+use domain::trading::command::TradingAction;
+use domain::{Asset, Decimal, FeatureLevel};
 use testing::desk::name;
+use testing::node::WALL_MS;
 use tonic::{Request, Status};
 use tonic_types::StatusExt;
+use wire::v1::account_service_server::AccountService;
 use wire::v1::{self, OrderStatus, order_service_server::OrderService};
 
 use crate::fixture::Fixture;
@@ -35,6 +41,34 @@ impl Fixture {
 
 fn filled() -> Fact {
     Fact::Status { status: VenueStatus::Filled, cumulative: name("1") }
+}
+
+/// The finding stands for the fills that the order lacks, less their fee.
+#[tokio::test(flavor = "multi_thread")]
+async fn resolution_outdates_its_finding() {
+    let fixture = Fixture::new().await;
+    let record = |entry| fixture.trading(TradingAction::RecordBalance { account: name("desk"), entry });
+    let assets = ["BTC", "BNB"].map(|asset| (name(asset), name::<Decimal>("5").into())).into();
+    record(BalanceEntry::Opening { opened_ms: 0, assets, is_provisional: false }).await;
+    let order = fixture.sent("k1", &[Fact::Acknowledged, filled()]).await;
+
+    let [expected, actual] = ["5", "5.999"].map(|amount| name::<Decimal>(amount).into());
+    let difference = Difference { expected, actual, since_ms: 1 };
+    for asset in ["BTC", "BNB"] {
+        record(BalanceEntry::Difference(name(asset), Some(difference))).await;
+    }
+    fixture.resolve(order).await.unwrap();
+
+    let accounts = Accounts::new(fixture.replica.clone(), Arc::new(|| WALL_MS));
+    let accept = async |asset: &str| {
+        let balances = fixture.replica.local().trading().books().balances_of(&name("desk")).cloned();
+        let id = balances.unwrap().findings[&name::<Asset>(asset)].id.0;
+        let reason = Some(v1::Reason { actor: "ann".into(), text: "checked".into() });
+        let request = v1::AcceptFindingRequest { id, reason, ..Default::default() };
+        accounts.accept_finding(Request::new(request)).await
+    };
+    assert!(accept("BTC").await.unwrap_err().message().contains("is outdated"));
+    accept("BNB").await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
