@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::task::{Context, Poll, Waker, ready};
+use std::time::Duration;
 
 use consensus::environment::{BoxFuture, Connect, Socket};
 use domain::NodeId;
@@ -14,8 +16,14 @@ use futures_util::StreamExt;
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::watch;
+use tokio::time::sleep;
 use tokio_util::io::{ReaderStream, StreamReader};
 use turmoil::net::TcpStream;
+
+/// turmoil never frees the port of a refused connection. After so many, each further attempt is delayed, so
+/// that the ports of a node last through the longest cut.
+const PROMPT_REFUSALS_MAX: u32 = 45_000;
+const CONNECT_DELAY: Duration = Duration::from_millis(200);
 
 /// The stalled peers, each with the tasks that wait for it.
 type Stalled = Arc<Mutex<BTreeMap<NodeId, Vec<Waker>>>>;
@@ -25,6 +33,7 @@ pub(crate) struct Firewall {
     /// The rejected peers, once for each fault that rejects them.
     rejected: watch::Sender<Vec<NodeId>>,
     stalled: Stalled,
+    refusals: Arc<AtomicU32>,
 }
 
 impl Firewall {
@@ -56,13 +65,20 @@ impl Connect for Firewall {
     fn connect(&self, peer: NodeId, address: String) -> BoxFuture<'static, io::Result<Box<dyn Socket>>> {
         let mut rejected = self.rejected.subscribe();
         let stalled = self.stalled.clone();
+        let refusals = self.refusals.clone();
         Box::pin(async move {
             if rejected.borrow().contains(&peer) {
                 return Err(io::ErrorKind::ConnectionRefused.into());
             }
 
+            if refusals.load(Ordering::Relaxed) > PROMPT_REFUSALS_MAX {
+                sleep(CONNECT_DELAY).await;
+            }
+            let count_refusal = |_: &io::Error| _ = refusals.fetch_add(1, Ordering::Relaxed);
+            let stream = TcpStream::connect(address).await.inspect_err(count_refusal)?;
+
             // If the peer is rejected later, the reading half ends, as if the peer had closed the connection.
-            let (read, write) = TcpStream::connect(address).await?.into_split();
+            let (read, write) = stream.into_split();
             let cut = Box::pin(async move { drop(rejected.wait_for(|peers| peers.contains(&peer)).await) });
             let read = StreamReader::new(ReaderStream::new(read).take_until(cut));
             let socket = Box::new(tokio::io::join(read, write));
