@@ -326,6 +326,7 @@ scripts! { Script, "tests/desk_log",
     stand_in_outlasts_brief_all_stops
     stand_in_outlasts_filled_target
     stand_in_outlasts_flatten
+    stand_in_outlasts_given_up_stop
     stand_in_outlasts_its_strategy
     stand_in_outlasts_last_strategy
     stand_in_outlasts_other_stop

@@ -17,7 +17,7 @@ use crate::trading::flatten::LiftedStop;
 use crate::trading::protection::StopEnd;
 use crate::trading::{Market, PositionKey, Total};
 
-/// Returns the newest stop of an oversold position whose stops exceed it together, if that can be replaced
+/// Returns the stop to replace in an oversold position whose stops exceed it together, if that is possible
 /// now.
 pub(super) fn oversized_stop(desk: DeskView<'_>, key: &PositionKey, present: TermAndTime) -> Option<OrderId> {
     if !desk.trading.protection.oversold.contains(key)
@@ -34,7 +34,10 @@ pub(super) fn oversized_stop(desk: DeskView<'_>, key: &PositionKey, present: Ter
         is_wanted && stop.status(present) != Status::PendingCancel
     };
     let are_settled = stops.iter().all(|stop| stays(stop) && desk.orders.is_resting(stop));
-    stops.last().filter(|_| are_settled && excess(desk, key) > Total::ZERO).map(|stop| stop.id)
+
+    // A stop that a mass cancel has given up goes anyway, so no other must shrink for it.
+    let chosen = stops.iter().rfind(|stop| desk.is_in_mass_cancel(stop)).or(stops.last());
+    chosen.filter(|_| are_settled && excess(desk, key) > Total::ZERO).map(|stop| stop.id)
 }
 
 /// Authorises the replacement of an oversized stop. Returns `None` if too little is left for a stop, or if
