@@ -352,6 +352,7 @@ scripts! { Script, "tests/desk_log",
     stop_outlasts_sale_by_hand
     stop_outlasts_unsent_replacement
     stop_passes_kill_switch
+    stop_stays_beside_given_up_stop
     stop_stays_under_obstacles
     stop_stays_when_kept
     stop_stays_without_allowance

@@ -84,7 +84,7 @@ pub(crate) fn follow_position(desk: &mut DeskMut<'_>, position: &PositionKey) {
 }
 
 /// Drops the cancels of an open order, so that they are not repeated. The venue reports one that it has
-/// carried out.
+/// carried out. The cluster becomes responsible again for a stop of its own.
 pub(crate) fn take_back_cancels(desk: &mut DeskMut<'_>, id: OrderId) {
     let Some(order) = desk.orders.get(id).filter(|order| order.end_at_venue().is_none()) else { return };
     if !order.cancels.is_empty() {

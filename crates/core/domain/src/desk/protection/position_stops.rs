@@ -84,8 +84,9 @@ impl<'a> PositionStops<'a> {
             return false;
         }
 
-        let with = self.cover_by(Counted::ConfirmedAnd(stop.id));
-        let without = self.cover_by(Counted::ConfirmedExcept(stop.id));
+        let staying = self.after_mass_cancels();
+        let with = staying.cover_by(Counted::ConfirmedAnd(stop.id));
+        let without = staying.cover_by(Counted::ConfirmedExcept(stop.id));
 
         // A trailing stop that the log does not know to be activated may cover all that the others leave.
         let may_trail =
@@ -96,6 +97,14 @@ impl<'a> PositionStops<'a> {
         // A stop that its bot has tried to cancel is in neither cover, and is needed all the same. One in a
         // mass cancel goes anyway.
         awaits_successor(desk, stop) || (gives_cover && !desk.is_in_mass_cancel(stop))
+    }
+
+    /// Leaves out the stops that a mass cancel has given up, whose cancel may not be sent yet.
+    fn after_mass_cancels(&self) -> Self {
+        let Self { desk, key, .. } = *self;
+        let mut open = self.open.clone();
+        open.retain(|order| !desk.is_in_mass_cancel(order) || desk.clock.level < level::SAFE_DEFAULTS);
+        Self::among(desk, key, open)
     }
 
     /// Returns the *protective* stops: those that stay when the cluster cancels the position's other orders,

@@ -11,7 +11,7 @@ use super::{PositionStops, allowance, doubts, position_stops};
 use crate::LeaseName;
 use crate::desk::DeskView;
 use crate::orders::reason::Scope;
-use crate::orders::{Order, Reason, Side, StopKind};
+use crate::orders::{Order, Reason, Side};
 use crate::trading::limits::MessageRate;
 use crate::trading::{CheckContext, Holder, LimitKey, Market, Overlap, Phase, PositionKey, Total};
 
@@ -39,19 +39,7 @@ pub(crate) fn reasons_to_keep_stop(
     reasons.extend(rates.find(|rates| !rates.is_empty()).unwrap_or_default());
 
     // A stop that the position does not need can go, whatever the obstacles.
-    if !reasons.is_empty() && is_needed(desk, &key, stop) { reasons } else { Vec::new() }
-}
-
-/// Returns whether a position needs a stop now, or once a mass cancel has taken another that has outgrown its
-/// coins. That one counts as cover until its cancel is sent.
-fn is_needed(desk: DeskView<'_>, key: &PositionKey, stop: &Order) -> bool {
-    let stops = PositionStops::of(desk, key);
-    let outlasts_other = || {
-        !desk.is_in_mass_cancel(stop)
-            && stops.of_kind(StopKind::StopLoss).any(|other| desk.is_in_mass_cancel(other))
-            && desk.risk().sells_only_own_coins(key)
-    };
-    stops.needs(stop) || outlasts_other()
+    if !reasons.is_empty() && PositionStops::of(desk, &key).needs(stop) { reasons } else { Vec::new() }
 }
 
 /// Returns whether a bot can cancel the stop of a position, whatever would refuse its successor.
