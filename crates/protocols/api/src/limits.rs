@@ -144,9 +144,6 @@ pub const NOT_CANCELED_LISTED_MAX: usize = 1_000;
 /// others.
 pub const REPORT_NAMES_MAX: usize = 10;
 
-/// Time within which the comparisons replace a finding whose balance has changed: three of their intervals.
-pub const FINDING_RENEWAL_MS: u64 = 90_000;
-
 /// Default period of the availability: the 30 days of its objective.
 pub(crate) const AVAILABILITY_PERIOD_MS: i64 = 30 * 24 * 3_600_000;
 

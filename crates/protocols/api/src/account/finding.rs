@@ -12,12 +12,11 @@ use domain::trading::balance::{Difference, Finding};
 use domain::trading::futures::books::{FindingKind, SymbolFinding};
 use domain::trading::journal::List;
 use domain::trading::journal::progress::Doubt;
-use domain::{AccountId, Asset, Serial, State};
+use domain::{AccountId, Asset, LogTime, Serial, State};
 use tonic::Status;
 use wire::v1;
 
 use super::position::name;
-use crate::limits::FINDING_RENEWAL_MS;
 use crate::order::enums::position_side_to_wire;
 use crate::refusal::Reason;
 
@@ -50,28 +49,29 @@ pub(super) fn of_account(trading: &Trading, account: &AccountId) -> Vec<v1::Find
         .collect()
 }
 
-/// Refuses the finding of a balance that the resolution of an order has just changed. That has booked the
+/// Refuses the finding of a balance that the resolution of an order has changed since. That has booked the
 /// order's missing fills, so an acceptance would count them twice.
 pub(super) fn require_current(state: &State, id: Serial) -> Result<(), Status> {
     let trading = state.trading();
-    let has_finding = |order: &Order, asset: &Asset| {
-        let balances = trading.books().balances_of(order.account());
-        balances.and_then(|balances| balances.findings.get(asset)).is_some_and(|finding| finding.id == id)
+    let is_outdated = |order: &Order, asset: &Asset| {
+        let Some(balances) = trading.books().balances_of(order.account()) else { return false };
+        let balance = balances.of(asset);
+        let finding = balances.findings.get(asset).filter(|finding| finding.id == id);
+        finding.is_some_and(|it| balance.expected().plus(it.difference.amount()) != balance.actual)
     };
-    let has_changed = |order: &Order| {
+    let has_outdated = |order: &Order| {
         let instrument = trading.configuration.instrument_of(order.account(), order.symbol());
         order.resolution.as_ref().is_some_and(|resolution| resolution.missing.is_positive())
-            && instrument.is_some_and(|it| has_finding(order, &it.base) || has_finding(order, &it.quote))
+            && instrument.is_some_and(|it| is_outdated(order, &it.base) || is_outdated(order, &it.quote))
     };
 
-    let recent = state.orders().changed_since(state.now().minus_ms(FINDING_RENEWAL_MS));
-    match recent.take_while(|order| order.revision > id).find(|order| has_changed(order)) {
+    let newest_first = state.orders().changed_since(LogTime::default());
+    match newest_first.take_while(|order| order.revision > id).find(|order| has_outdated(order)) {
         None => Ok(()),
         Some(order) => Err(Reason::Refused.status(format!(
             "finding {id} is outdated, because the resolution of order {} has booked its missing fills; \
-             wait up to {} s, then run tenure reconcile report",
-            order.id,
-            FINDING_RENEWAL_MS / 1000
+             wait for the next comparisons, then run tenure reconcile report",
+            order.id
         ))),
     }
 }

@@ -69,6 +69,10 @@ async fn resolution_outdates_its_finding() {
     };
     assert!(accept("BTC").await.unwrap_err().message().contains("is outdated"));
     accept("BNB").await.unwrap();
+
+    // The exchange's next answer shows that this finding had another cause, and still stands.
+    record(BalanceEntry::Actual([(name("BTC"), name::<Decimal>("6.999").into())].into())).await;
+    accept("BTC").await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]
