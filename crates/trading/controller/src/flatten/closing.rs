@@ -82,9 +82,10 @@ impl Pass<'_> {
             Market::Linear => self.plan_reductions(&mut plan),
         }
 
-        // An open order can still make a position. One in a halted symbol cannot, and could not be canceled
-        // either.
-        let mut awaited = self.awaited.iter().filter(|(symbol, _)| self.halt(symbol).is_none());
+        // An open order can still make a position. One in a halted symbol can be filled as soon as the halt
+        // ends, before its cancel arrives. Only a removed symbol never trades again.
+        let is_removed = |symbol| self.halt(symbol).is_some_and(|it| it.cause == BlockCause::UnknownSymbol);
+        let mut awaited = self.awaited.iter().filter(|(symbol, _)| !is_removed(*symbol));
         plan.waits_for = awaited.next().map(|(symbol, order)| awaiting(symbol, *order)).or(plan.waits_for);
 
         // Retries that overlap could keep the flatten from ever ending.

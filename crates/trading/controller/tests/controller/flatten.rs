@@ -393,6 +393,33 @@ async fn spot_rests_are_reported_with_causes() {
     assert_eq!(harness.until_flattened().await, rests);
 }
 
+/// The entry cannot be canceled during the halt, and is filled the moment that it ends.
+#[tokio::test(start_paused = true)]
+async fn flatten_outwaits_entry_in_halted_symbol() {
+    let mut harness = Harness::with_slow_heartbeat(json!({}), 3).await;
+    harness.quote("spot", SYMBOL, "BUY", "20", "98").await;
+    let entry = authorized_order(&harness.submit(SYMBOL, Side::Buy, "1").await);
+    harness.until_status(entry, &[Status::Open]).await;
+    harness.call_simulator("POST", "/halt", json!({"symbol": SYMBOL, "status": "HALT"})).await;
+    within(35, "the halt", async || harness.symbol_block(SYMBOL).await.is_some()).await;
+
+    harness.flatten(Subject::All).await;
+    within(15, "the note", async || {
+        let note = harness.note_text(NoteKind::FlattenWaits).await;
+        note.is_some_and(|note| note.contains(&format!("order {entry} in {SYMBOL}")))
+    })
+    .await;
+
+    harness.call_simulator("POST", "/halt", json!({"symbol": SYMBOL, "status": "TRADING"})).await;
+    harness.end_at_exchange("/fill", SYMBOL, entry).await;
+
+    // The fill arrives before the rules are read again, so its coins are a rest, and no success is reported.
+    assert_eq!(
+        harness.until_flattened().await,
+        ["A0003USDT 0.999: the exchange has halted the symbol (HALT)"]
+    );
+}
+
 /// A sale with an unknown outcome may have sold a part of the position. The flatten must send nothing until
 /// it is resolved, and then sell everything.
 #[tokio::test(start_paused = true)]
