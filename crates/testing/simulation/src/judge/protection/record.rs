@@ -36,6 +36,8 @@ pub struct Record {
     /// Refused requests for the grant or the renewal of a lease.
     pub refused_leases: Vec<Request>,
     pub commands: Vec<Command>,
+    /// Commands that one node has refused. A node that was cut off can still have a copy.
+    pub refused_commands: Vec<Command>,
     pub sale_by_hand: Option<SaleByHand>,
     pub statuses: Vec<Status>,
     /// The time for which each grant or renewal has given a strategy's lease to its bot.

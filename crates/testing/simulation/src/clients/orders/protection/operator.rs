@@ -273,9 +273,8 @@ impl<'a> Operator<'a> {
         self.command(Act::ChangeDesk, &scope, ask).await.map(drop)
     }
 
-    /// Sends a command, and records it unless it is refused. A command that restricts trading is hedged over
-    /// all nodes. Any other goes only to a node that has just answered, because its late copy could undo a
-    /// later restriction.
+    /// Sends a command, and records it. A command that restricts trading is hedged over all nodes. Any other
+    /// goes only to a node that has just answered, because its late copy could undo a later restriction.
     pub(super) async fn command<T>(&mut self, act: Act, scope: &str, ask: impl Call<T>) -> Result<T, Answer> {
         let control = act.control();
         self.standing.extend(control.map(|control| (control, scope.to_owned())));
@@ -291,7 +290,11 @@ impl<'a> Operator<'a> {
 
         match &answer {
             Ok(_) => self.amend_last(|command| command.confirmed_ms = now_ms()),
-            Err(Answer::Refused(..)) => _ = self.load.record.lock().commands.pop(),
+            Err(Answer::Refused(..)) => {
+                let mut record = self.load.record.lock();
+                record.commands.pop();
+                record.refused_commands.push(command);
+            }
             Err(_) => {}
         }
         answer

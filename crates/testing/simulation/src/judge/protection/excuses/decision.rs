@@ -96,7 +96,11 @@ pub(super) fn surplus_stand_in(record: &Record, finding: &Finding<'_>) -> Option
     let leaves_cover = record
         .bare_after(stop)
         .is_none_or(|bare| bare.end <= stop.closed_ms && !record.is_bare(&stop.strategy, stop.closed_ms));
-    let is_surplus = (record.is_of_cluster(stop) || is_left) && leaves_cover;
+
+    // A stand-in copies the terms of a request that got no answer, so only an answer proves a stop the bot's.
+    let is_named = |answer: &Answer| matches!(answer, Answer::Accepted(id) if *id == stop.id);
+    let is_of_bot = record.requests.iter().any(|it| it.places.is_some() && is_named(&it.answer));
+    let is_surplus = (!(is_of_bot || stop.is_by_hand) || is_left) && leaves_cover;
     Some(finding.harm == Harm::LateCancel && (is_surplus || has_made_room(record, stop)))
 }
 
@@ -119,7 +123,7 @@ fn has_made_room(record: &Record, stop: &Order) -> bool {
 /// may have run after the release.
 pub(super) fn delayed_switch(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let release = finding.command?;
-    let is_delayed = record.commands.iter().any(|command| {
+    let is_delayed = record.commands.iter().chain(&record.refused_commands).any(|command| {
         command.confirmed_ms == NEVER
             && record.releases(command).any(|later| later.sent_ms == release.sent_ms)
     });
