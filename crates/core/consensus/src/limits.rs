@@ -356,6 +356,9 @@ pub const STANDBY_NAME_BYTES_MAX: usize = 256;
 /// Length of a text with which a standby or a holder describes its condition. A longer one is cut.
 pub const STANDBY_TEXT_BYTES_MAX: usize = 512;
 
+/// Length of the fingerprint of a bot's configuration and code. A longer one is cut.
+pub const FINGERPRINT_BYTES_MAX: usize = 64;
+
 /// Pause between two attempts to fill the gaps in a node's samples from the other members, and the wait for
 /// each of them.
 pub const SAMPLE_FETCH_INTERVAL: Duration = Duration::from_secs(15);

@@ -17,7 +17,9 @@ use tokio::sync::Notify;
 use tokio::time::Instant;
 use wire::{Message, peer, v1};
 
-use crate::limits::{STANDBY_NAME_BYTES_MAX, STANDBY_TEXT_BYTES_MAX, STANDBY_TIMEOUT, STANDBYS_MAX};
+use crate::limits::{
+    FINGERPRINT_BYTES_MAX, STANDBY_NAME_BYTES_MAX, STANDBY_TEXT_BYTES_MAX, STANDBY_TIMEOUT, STANDBYS_MAX,
+};
 
 #[derive(Default)]
 pub struct Standbys {
@@ -69,6 +71,7 @@ impl Standbys {
     pub fn report(&self, lease: &str, token: u64, mut report: v1::HolderReport) {
         report.stopped = truncated(&report.stopped, STANDBY_TEXT_BYTES_MAX);
         report.save_fault = truncated(&report.save_fault, STANDBY_TEXT_BYTES_MAX);
+        report.fingerprint = truncated(&report.fingerprint, FINGERPRINT_BYTES_MAX);
 
         self.announced.notify_one();
         self.record_report(lease.to_owned(), token, Sign::new(report));
@@ -107,6 +110,7 @@ impl Standbys {
         let standby = &mut sign.content;
         standby.holder = truncated(&standby.holder, STANDBY_NAME_BYTES_MAX);
         standby.unfit = truncated(&standby.unfit, STANDBY_TEXT_BYTES_MAX);
+        standby.fingerprint = truncated(&standby.fingerprint, FINGERPRINT_BYTES_MAX);
 
         let key = (lease.to_owned(), standby.holder.clone());
         // A standby that is listed already may always renew its sign, even if its lease is at the limit.
@@ -120,10 +124,10 @@ impl Standbys {
 impl Standbys {
     /// Records the signs of life that another node has seen.
     pub(crate) fn merge(&self, news: peer::ShareStandbysRequest) {
-        for peer::Standby { lease, holder, age_ms, unfit, reaches_exchange } in news.standbys {
+        for peer::Standby { lease, holder, age_ms, unfit, reaches_exchange, fingerprint } in news.standbys {
             self.record_standby(
                 &lease,
-                Sign::from_peer(v1::Standby { holder, unfit, reaches_exchange }, age_ms),
+                Sign::from_peer(v1::Standby { holder, unfit, reaches_exchange, fingerprint }, age_ms),
             );
         }
 
@@ -142,8 +146,8 @@ impl Standbys {
 
     fn take_news(&self) -> peer::ShareStandbysRequest {
         let standbys = self.standbys.take_news(|(lease, _), standby, age_ms| {
-            let v1::Standby { holder, unfit, reaches_exchange } = standby.clone();
-            peer::Standby { lease: lease.clone(), holder, age_ms, unfit, reaches_exchange }
+            let v1::Standby { holder, unfit, reaches_exchange, fingerprint } = standby.clone();
+            peer::Standby { lease: lease.clone(), holder, age_ms, unfit, reaches_exchange, fingerprint }
         });
         let reports = self.reports.take_news(|(lease, token), report, age_ms| peer::HolderReport {
             lease: lease.clone(),

@@ -1,5 +1,5 @@
-//! The problems of bots: none runs, they keep failing, one is cut off or cannot save its state, or it has
-//! left orders behind.
+//! The problems of bots: none runs, they keep failing, one is cut off or cannot save its state, it has
+//! left orders behind, or its standby differs.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +18,7 @@ use crate::limits::CUT_OFF_MS;
 use crate::risk::{cancels, limit_notes, named, outside};
 use crate::standby;
 
-/// Returns the warnings about all bots.
+/// Returns the notes about all bots. Only that on a differing standby is no warning.
 pub(crate) fn notes(state: &State, standbys: &Standbys) -> Vec<v1::TradingNote> {
     // Only the report of a lease's current holder counts.
     let mut reports = BTreeMap::new();
@@ -31,7 +31,7 @@ pub(crate) fn notes(state: &State, standbys: &Standbys) -> Vec<v1::TradingNote> 
 
     let strategies = || state.trading().configuration.strategies();
     let report_of = |strategy: &Strategy| reports.get(strategy.lease.as_str());
-    let mut by_code: [Vec<v1::TradingNote>; 5] = [
+    let mut by_code: [Vec<v1::TradingNote>; 6] = [
         bots::unclaimed_orders(state.desk())
             .map(|(order, position)| unclaimed(state, order, position))
             .collect(),
@@ -42,6 +42,7 @@ pub(crate) fn notes(state: &State, standbys: &Standbys) -> Vec<v1::TradingNote> 
             .collect(),
         strategies().filter_map(|strategy| cut_off(strategy, report_of(strategy)?)).collect(),
         reports.iter().filter_map(|(lease, report)| unsaved(lease, report)).collect(),
+        reports.iter().filter_map(|(lease, report)| differing(standbys, lease, report)).collect(),
     ];
 
     // Each code has its own limit, so that many problems of one kind hide none of another.
@@ -148,6 +149,22 @@ fn unsaved(lease: &str, report: &v1::HolderReport) -> Option<v1::TradingNote> {
     let fault = Some(&report.save_fault).filter(|fault| !fault.is_empty())?;
     let what = format!("the state files of lease {lease} are not saved, so only exits pass: {fault}");
     Some(note(Code::StateUnsaved, lease, what, "remove that cause; saving continues by itself".into()))
+}
+
+/// Returns a note if a standby would start another bot than the holder has. An update does that on purpose.
+fn differing(standbys: &Standbys, lease: &str, report: &v1::HolderReport) -> Option<v1::TradingNote> {
+    let own = Some(&report.fingerprint).filter(|own| !own.is_empty())?;
+    let differs = |standby: &v1::Standby| !standby.fingerprint.is_empty() && standby.fingerprint != *own;
+    let v1::Standby { holder, fingerprint, .. } = standbys.of(lease, None).into_iter().find(differs)?;
+
+    Some(v1::TradingNote {
+        is_warning: false,
+        code: "standby_differs".into(),
+        what: format!("the standby {holder} of lease {lease} has {fingerprint}, but its holder has {own}"),
+        next: "give both machines the same configuration and strategy".into(),
+        account: None,
+        subject: lease.into(),
+    })
 }
 
 fn note(code: Code, subject: impl ToString, what: String, next: String) -> v1::TradingNote {

@@ -227,14 +227,14 @@ impl LeaseService for Leases {
         &self,
         request: Request<v1::StandByRequest>,
     ) -> Result<Response<v1::StandByResponse>, Status> {
-        let v1::StandByRequest { name, holder, unfit, reaches_exchange } = request.into_inner();
+        let v1::StandByRequest { name, holder, unfit, reaches_exchange, fingerprint } = request.into_inner();
         parse_holder(&holder)?;
 
         // The read comes first. It rejects a wrong name, and it fails on a node that is cut off, which could
         // not announce the standby to the other nodes.
         let response = self.get(Request::new(v1::GetRequest { name: name.clone() })).await?;
         let v1::GetResponse { header, mut lease, .. } = response.into_inner();
-        self.replica.standbys().announce(&name, v1::Standby { holder, unfit, reaches_exchange });
+        self.replica.standbys().announce(&name, v1::Standby { holder, unfit, reaches_exchange, fingerprint });
 
         // The list of standbys from the read may lack this one.
         if let Some(lease) = &mut lease {

@@ -374,6 +374,8 @@
 /**
  * @typedef {{
  *   cut_off_ms?: number | null,
+ *   fingerprint?: string,
+ *   has_started?: boolean,
  *   phase?: BotPhase,
  *   save_fault?: string,
  *   silence_ms?: number | null,
@@ -803,6 +805,7 @@
 
 /**
  * @typedef {{
+ *   fingerprint?: string,
  *   holder: string,
  *   unfit?: string,
  * }} Standby

@@ -71,10 +71,16 @@ pub(crate) async fn show(State(leases): State<Leases>, Name(name): Name) -> Resu
 pub(crate) async fn stand_by(
     State(leases): State<Leases>,
     Name(name): Name,
-    Body(Standby { holder, unfit }): Body<Standby>,
+    Body(Standby { holder, unfit, fingerprint }): Body<Standby>,
 ) -> Result<Reply<View>, Refusal> {
     let answer = leases
-        .stand_by(Request::new(v1::StandByRequest { name, holder, unfit, reaches_exchange: false }))
+        .stand_by(Request::new(v1::StandByRequest {
+            name,
+            holder,
+            unfit,
+            fingerprint,
+            reaches_exchange: false,
+        }))
         .await?
         .into_inner();
     Ok(Reply::new(answer.header, answer.lease.unwrap_or_default().into()))

@@ -45,6 +45,9 @@ pub struct Standby {
     /// The reason why it could not start its bot. Absent if it is fit.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub unfit: String,
+    /// Stands for the configuration and the code of its bot; at most 64 bytes. Absent if they are not known.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub fingerprint: String,
 }
 
 /// The condition of a holder's bot.
@@ -60,6 +63,13 @@ pub struct HolderReport {
     /// The reason why its state files are not saved. Empty while they are.
     pub save_fault: String,
     pub phase: BotPhase,
+    /// As that of a standby.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub fingerprint: String,
+    /// The bot has given its second sign of life, so it has finished a turn. Absent if nobody counts them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub has_started: Option<bool>,
 }
 
 /// The phase of a holder's bot. The reliability report times each take-over by its changes.
@@ -98,13 +108,23 @@ impl From<v1::HolderReport> for HolderReport {
             v1::BotPhase::Hung => BotPhase::Hung,
             v1::BotPhase::CutOff => BotPhase::CutOff,
         };
-        let v1::HolderReport { silence_ms, stopped, cut_off_ms, save_fault, phase: _ } = report;
-        Self { silence_ms, stopped, cut_off_ms, save_fault, phase }
+        let v1::HolderReport {
+            silence_ms,
+            stopped,
+            cut_off_ms,
+            save_fault,
+            fingerprint,
+            has_started,
+            phase: _,
+        } = report;
+        Self { silence_ms, stopped, cut_off_ms, save_fault, fingerprint, has_started, phase }
     }
 }
 
 impl From<HolderReport> for v1::HolderReport {
-    fn from(HolderReport { silence_ms, stopped, cut_off_ms, save_fault, phase }: HolderReport) -> Self {
+    fn from(report: HolderReport) -> Self {
+        let HolderReport { silence_ms, stopped, cut_off_ms, save_fault, fingerprint, has_started, phase } =
+            report;
         let phase = match phase {
             BotPhase::Starting => v1::BotPhase::Starting,
             BotPhase::Working => v1::BotPhase::Unspecified,
@@ -112,7 +132,7 @@ impl From<HolderReport> for v1::HolderReport {
             BotPhase::Hung => v1::BotPhase::Hung,
             BotPhase::CutOff => v1::BotPhase::CutOff,
         };
-        Self { silence_ms, stopped, cut_off_ms, save_fault, phase: phase.into() }
+        Self { silence_ms, stopped, cut_off_ms, save_fault, fingerprint, has_started, phase: phase.into() }
     }
 }
 
@@ -140,7 +160,9 @@ impl From<v1::Lease> for View {
     /// the age of its state.
     fn from(mut lease: v1::Lease) -> Self {
         let standbys = std::mem::take(&mut lease.standbys).into_iter();
-        let standbys = standbys.map(|v1::Standby { holder, unfit, .. }| Standby { holder, unfit }).collect();
+        let standbys = standbys
+            .map(|v1::Standby { holder, unfit, fingerprint, .. }| Standby { holder, unfit, fingerprint })
+            .collect();
         let report = lease.report.take().map(Into::into);
         let state_age_ms = lease.state_age_ms;
         Self { standbys: Some(standbys), report, state_age_ms, ..Self::new(lease.name.clone(), Some(lease)) }

@@ -30,6 +30,7 @@ use crate::{BootTime, Client, Error, LeaseWatch, request_id, v1};
 /// The answer to [`Client::try_acquire`].
 #[derive(Debug)]
 #[allow(clippy::exhaustive_enums, reason = "closed: released programs match it without a wildcard")]
+#[expect(clippy::large_enum_variant, reason = "callers match it at once")]
 pub enum Acquisition {
     /// The lease is granted, and the guard renews it.
     Granted(LeaseGuard),
@@ -104,8 +105,9 @@ impl Client {
         loop {
             // The nodes list a standby only while it keeps announcing itself. Each answer has the present
             // state of the lease.
-            let v1::Standby { holder, unfit, reaches_exchange } = describe(&lease);
-            let request = &v1::StandByRequest { name: held.name.clone(), holder, unfit, reaches_exchange };
+            let v1::Standby { holder, unfit, reaches_exchange, fingerprint } = describe(&lease);
+            let request =
+                &v1::StandByRequest { name: held.name.clone(), holder, unfit, reaches_exchange, fingerprint };
             let call = |node| async move { Self::leases(node).stand_by(request.clone()).await };
             let asking = self.lease_nodes.hedged(Hedge::AnyNode { pause: STAND_BY_RETRY_AFTER }, call);
             lease = match timeout(ACQUIRE_PAUSE_MAX, asking).await {

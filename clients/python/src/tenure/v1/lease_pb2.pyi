@@ -124,6 +124,8 @@ class HolderReport(google.protobuf.message.Message):
     CUT_OFF_MS_FIELD_NUMBER: builtins.int
     SAVE_FAULT_FIELD_NUMBER: builtins.int
     PHASE_FIELD_NUMBER: builtins.int
+    FINGERPRINT_FIELD_NUMBER: builtins.int
+    HAS_STARTED_FIELD_NUMBER: builtins.int
     silence_ms: builtins.int
     """Time since the bot's last sign of life. Unset without a watchdog."""
     stopped: builtins.str
@@ -133,6 +135,10 @@ class HolderReport(google.protobuf.message.Message):
     save_fault: builtins.str
     """The reason why its state files are not saved. Empty while they are."""
     phase: global___BotPhase.ValueType
+    fingerprint: builtins.str
+    """As in Standby."""
+    has_started: builtins.bool
+    """The bot has given its second sign of life, so it has finished a turn. Unset if nobody counts them."""
     def __init__(
         self,
         *,
@@ -141,11 +147,15 @@ class HolderReport(google.protobuf.message.Message):
         cut_off_ms: builtins.int | None = ...,
         save_fault: builtins.str = ...,
         phase: global___BotPhase.ValueType = ...,
+        fingerprint: builtins.str = ...,
+        has_started: builtins.bool | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_cut_off_ms", b"_cut_off_ms", "_silence_ms", b"_silence_ms", "cut_off_ms", b"cut_off_ms", "silence_ms", b"silence_ms"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_cut_off_ms", b"_cut_off_ms", "_silence_ms", b"_silence_ms", "cut_off_ms", b"cut_off_ms", "phase", b"phase", "save_fault", b"save_fault", "silence_ms", b"silence_ms", "stopped", b"stopped"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_cut_off_ms", b"_cut_off_ms", "_has_started", b"_has_started", "_silence_ms", b"_silence_ms", "cut_off_ms", b"cut_off_ms", "has_started", b"has_started", "silence_ms", b"silence_ms"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_cut_off_ms", b"_cut_off_ms", "_has_started", b"_has_started", "_silence_ms", b"_silence_ms", "cut_off_ms", b"cut_off_ms", "fingerprint", b"fingerprint", "has_started", b"has_started", "phase", b"phase", "save_fault", b"save_fault", "silence_ms", b"silence_ms", "stopped", b"stopped"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_cut_off_ms", b"_cut_off_ms"]) -> typing.Literal["cut_off_ms"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_has_started", b"_has_started"]) -> typing.Literal["has_started"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_silence_ms", b"_silence_ms"]) -> typing.Literal["silence_ms"] | None: ...
 
@@ -158,20 +168,24 @@ class Standby(google.protobuf.message.Message):
     HOLDER_FIELD_NUMBER: builtins.int
     UNFIT_FIELD_NUMBER: builtins.int
     REACHES_EXCHANGE_FIELD_NUMBER: builtins.int
+    FINGERPRINT_FIELD_NUMBER: builtins.int
     holder: builtins.str
     """The first 256 bytes of the name under which it would hold the lease."""
     unfit: builtins.str
     """The reason why it could not start its bot; at most 512 bytes. Empty if it is fit."""
     reaches_exchange: builtins.bool
     """Its machine reaches the exchange. It tries only while the holder reports `cut_off_ms`."""
+    fingerprint: builtins.str
+    """Stands for the configuration and the code of its bot; at most 64 bytes. Empty if they are not known."""
     def __init__(
         self,
         *,
         holder: builtins.str = ...,
         unfit: builtins.str = ...,
         reaches_exchange: builtins.bool = ...,
+        fingerprint: builtins.str = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["holder", b"holder", "reaches_exchange", b"reaches_exchange", "unfit", b"unfit"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["fingerprint", b"fingerprint", "holder", b"holder", "reaches_exchange", b"reaches_exchange", "unfit", b"unfit"]) -> None: ...
 
 global___Standby = Standby
 
@@ -183,11 +197,13 @@ class StandByRequest(google.protobuf.message.Message):
     HOLDER_FIELD_NUMBER: builtins.int
     UNFIT_FIELD_NUMBER: builtins.int
     REACHES_EXCHANGE_FIELD_NUMBER: builtins.int
+    FINGERPRINT_FIELD_NUMBER: builtins.int
     name: builtins.str
     holder: builtins.str
     unfit: builtins.str
     """As in Standby."""
     reaches_exchange: builtins.bool
+    fingerprint: builtins.str
     def __init__(
         self,
         *,
@@ -195,8 +211,9 @@ class StandByRequest(google.protobuf.message.Message):
         holder: builtins.str = ...,
         unfit: builtins.str = ...,
         reaches_exchange: builtins.bool = ...,
+        fingerprint: builtins.str = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["holder", b"holder", "name", b"name", "reaches_exchange", b"reaches_exchange", "unfit", b"unfit"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["fingerprint", b"fingerprint", "holder", b"holder", "name", b"name", "reaches_exchange", b"reaches_exchange", "unfit", b"unfit"]) -> None: ...
 
 global___StandByRequest = StandByRequest
 

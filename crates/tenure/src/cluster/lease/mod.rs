@@ -86,7 +86,7 @@ pub enum Lease {
     /// Show a lease now and after a change, or every change of the leases with a prefix. Continues when nodes
     /// fail.
     Watch(watch::Watch),
-    /// Ask the holder to stop gracefully, and wait until its standby has the lease.
+    /// Ask the holder to stop gracefully, and wait until the bot of its standby works.
     HandOver(hand_over::HandOver),
     /// Read and change the state that a lease keeps for its next holder.
     #[command(subcommand)]
@@ -126,11 +126,18 @@ fn table(leases: &[View]) -> Table {
     table
 }
 
-fn standby_cell(Standby { holder, unfit }: &Standby) -> String {
-    if unfit.is_empty() { holder.clone() } else { format!("{holder} (unfit: {unfit})") }
+fn standby_cell(Standby { holder, unfit, fingerprint }: &Standby) -> String {
+    let facts = [
+        (!unfit.is_empty()).then(|| format!("unfit: {unfit}")),
+        (!fingerprint.is_empty()).then(|| fingerprint.clone()),
+    ];
+    let facts = Vec::from_iter(facts.into_iter().flatten()).join("; ");
+    if facts.is_empty() { holder.clone() } else { format!("{holder} ({facts})") }
 }
 
-fn report_cell(HolderReport { silence_ms, stopped, cut_off_ms, save_fault, phase }: &HolderReport) -> String {
+fn report_cell(report: &HolderReport) -> String {
+    let HolderReport { silence_ms, stopped, cut_off_ms, save_fault, phase, fingerprint, has_started: _ } =
+        report;
     let sign = match phase {
         BotPhase::Starting => Some("starting".to_owned()),
         BotPhase::Working => silence_ms.map(|silence_ms| format!("alive {} s ago", silence_ms / 1000)),
@@ -142,6 +149,7 @@ fn report_cell(HolderReport { silence_ms, stopped, cut_off_ms, save_fault, phase
         (!stopped.is_empty()).then(|| stopped.clone()),
         cut_off_ms.map(|cut_off_ms| format!("no exchange for {} s", cut_off_ms / 1000)),
         (!save_fault.is_empty()).then(|| format!("unsaved: {save_fault}")),
+        (!fingerprint.is_empty()).then(|| fingerprint.clone()),
     ];
     Vec::from_iter(facts.into_iter().flatten()).join("; ")
 }
