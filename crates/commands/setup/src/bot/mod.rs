@@ -167,11 +167,6 @@ impl Bot {
             return Err(Failure::usage(format!("--watchdog must be at least {min}")));
         }
 
-        if self.preset.is_some() && self.exchange_port.is_none() && !self.is_known() {
-            let message = "--preset needs --exchange-port, unless COMMAND starts Freqtrade directly";
-            return Err(Failure::usage(message.into()));
-        }
-
         // The unit has a working directory of its own, and no shell.
         let program = &self.command[0];
         // A plain name is searched in `PATH`. `env` would take a word with `=` for a variable.
@@ -189,12 +184,11 @@ impl Bot {
         self.trader.as_ref().unwrap_or(&self.name)
     }
 
-    /// Returns whether `tenure run` can choose the flags. It runs on the bot's machines, which have the bot's
-    /// configuration. Behind a wrapper script it could not find that of Freqtrade.
-    fn is_known(&self) -> bool {
-        self.account.is_some()
-            && !self.own_lease
-            && (Preset::recognise(&self.command).is_some() || self.preset == Some(Preset::Nautilus))
+    /// Returns whether the bot trades through an exchange port. `tenure run` then chooses its flags on the
+    /// bot's machines, which have its configuration.
+    fn is_behind_port(&self) -> bool {
+        let has_preset = self.preset.is_some() || Preset::recognise(&self.command).is_some();
+        self.account.is_some() && !self.own_lease && (has_preset || self.exchange_port.is_some())
     }
 
     /// Returns the command that the unit runs.
@@ -205,7 +199,7 @@ impl Bot {
         // systemd reads its own prefixes in the first word, and refuses some characters there.
         let mut launcher = if self.own_lease {
             "/usr/bin/env".to_owned()
-        } else if self.is_known() {
+        } else if self.is_behind_port() {
             format!("/usr/bin/tenure run {name} {ttl} --account {account}")
         } else {
             format!("/usr/bin/tenure lease exec {name} {ttl}")
@@ -213,9 +207,6 @@ impl Bot {
 
         if let Some(port) = self.exchange_port {
             launcher += &format!(" --exchange-port {port}");
-        }
-        if self.exchange_port.is_some() && !self.is_known() {
-            launcher += &format!(" --strategy {name} --account {account}");
         }
         if let Some(preset) = self.preset {
             launcher += &format!(" --preset {}", preset.name());
@@ -237,22 +228,18 @@ impl Bot {
         words
     }
 
-    /// Returns advice if Freqtrade lacks a flag without which its standby does not take over.
     fn advice(&self) -> Vec<String> {
-        if self.is_known() {
-            return vec![format!(
+        let mut advice = Vec::new();
+        if self.is_behind_port() {
+            advice.push(format!(
                 "`tenure run` chooses its flags on each machine, and logs them: journalctl -u {}",
                 unit::name(&self.name)
-            )];
+            ));
         }
 
-        let is_freqtrade = self.preset == Some(Preset::Freqtrade);
-        let mut advice = Vec::new();
-        if is_freqtrade && self.state_file.is_empty() {
-            advice.push("add --state-file tradesv3.sqlite, or share a database: else the standby buys the open trades again".into());
-        }
-        if is_freqtrade && self.watchdog.is_none() {
-            advice.push("add --watchdog 20s: else a Freqtrade that hangs keeps the lease".into());
+        let is_wrapped = self.preset == Some(Preset::Freqtrade) && Preset::recognise(&self.command).is_none();
+        if is_wrapped && self.state_file.is_empty() {
+            advice.push("pass the script its --config, or add --state-file: the bot starts only once its database is known".into());
         }
         advice
     }
@@ -280,15 +267,18 @@ mod tests {
     }
 
     #[test]
-    fn known_bot_is_left_to_run() {
+    fn bot_behind_port_is_left_to_run() {
         assert_eq!(
             unit_command("-- freqtrade trade"),
             "/usr/bin/tenure run trend --ttl 10000ms --account main -- freqtrade trade"
         );
         assert_eq!(
             unit_command("--exchange-port 0 --preset freqtrade -- /opt/start"),
-            "/usr/bin/tenure lease exec trend --ttl 10000ms --exchange-port 0 --strategy trend --account main \
-             --preset freqtrade -- /opt/start"
+            "/usr/bin/tenure run trend --ttl 10000ms --account main --exchange-port 0 --preset freqtrade -- /opt/start"
+        );
+        assert_eq!(
+            unit_command("--exchange-port 7950 -- /opt/bot"),
+            "/usr/bin/tenure run trend --ttl 10000ms --account main --exchange-port 7950 -- /opt/bot"
         );
         assert_eq!(unit_command("-- /opt/bot"), "/usr/bin/tenure lease exec trend --ttl 10000ms -- /opt/bot");
     }
