@@ -7,7 +7,7 @@ import unittest
 from contextlib import closing
 from decimal import Decimal
 
-from desk import HERE, Holder, eventually
+from desk import HERE, DeskTest, Holder, eventually
 from futures import FuturesBot, FuturesScenario, State
 from scenario import Bot, Scenario
 
@@ -72,6 +72,33 @@ class Freqtrade(Scenario):
         # It has kept its position while the kill switch refused its stop.
         self.assertGreater(bot.state()[1], 0)
         self.hand_over(bot, lambda: FreqtradeBot(self))
+
+
+class FreqtradeStandby(DeskTest):
+    def test_strategy_that_does_not_load_is_unfit(self):
+        def start(machine):
+            strategies = self.desk.directory / machine / "user_data/strategies"
+            strategies.mkdir(parents=True)
+            (strategies / "mine.py").write_text(source)
+            program = [sys.executable, "-B", "-m", "freqtrade", "trade", "--config", HERE / "bots/freqtrade.json"]
+            Holder(self, self.desk, program, flags="--ttl 60s --preset freqtrade", directory=self.desk.directory / machine)
+            return strategies / "mine.py"
+
+        def lease():
+            return self.desk.run("lease get grid")
+
+        source = (HERE / "bots/freqtrade_strategy.py").read_text().replace('wanted()["entries"]', "0")
+        start("one")
+        fingerprint = eventually(lambda: lease()["report"]["fingerprint"])
+        file = start("two")
+        eventually(lambda: lease()["standbys"][0]["fingerprint"] == fingerprint)
+
+        file.write_text(f"import absent_package\n{source}")
+        self.assertIn("absent_package", eventually(lambda: lease()["standbys"][0]["unfit"]))
+
+        file.write_text(source.replace("-0.04", "-0.05"))
+        eventually(lambda: "unfit" not in lease()["standbys"][0])
+        self.assertNotEqual(lease()["standbys"][0]["fingerprint"], fingerprint)
 
 
 class Nautilus(Scenario):

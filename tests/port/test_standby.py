@@ -26,6 +26,9 @@ FILES_MEBIBYTES_MAX = 64
 CHANGE_BYTES_MAX = 64 << 10
 LOST = 76
 
+# A hand-over to such a bot succeeds at its second sign of life.
+WATCHED = "--ttl 60s --watchdog 60s"
+
 
 class StandbyTest(DeskTest):
     """Each test has a strategy and a lease of its own."""
@@ -100,6 +103,52 @@ class StandbyTest(DeskTest):
         return eventually(ended)
 
 
+class FreqtradePreset(StandbyTest):
+    """No flag names the database, and the command is a wrapper for the keeper."""
+
+    def write_config(self, machine, **settings):
+        settings = {"db_url": f"sqlite:///{DATABASE}", "api_server": {"enabled": True, "password": machine}} | settings
+        (self.directory(machine) / "config.json").write_text(json.dumps(settings))
+
+    def start(self, machine, **settings):
+        self.write_config(machine, **settings)
+        program = [sys.executable, "-B", HERE / "bots/with_sqlite.py"]
+        return Holder(self, self.desk, program, self.name, f"--holder {machine} --preset freqtrade {WATCHED}", self.directory(machine))
+
+    def differences(self):
+        notes = json.loads(self.desk.command("status").stdout)["notes"]
+        return [note for note in notes if note["code"] == "standby_differs" and self.name in note["what"]]
+
+    def test_successor_has_trades_and_pause(self):
+        first = self.start("a")
+        trades = [self.trade(first)]
+        for state in ("RUNNING", "PAUSED"):
+            first.ask(f"announce {state}")
+        eventually(lambda: "freqtrade.state" in self.export())
+
+        second = self.start("b")
+        eventually(lambda: self.lease()["standbys"][0])
+        self.assertEqual(self.hand_over(), "b")
+        self.assertEqual((second.ask("trades"), second.ask("initial_state")), (trades, "paused"))
+
+        second.ask("announce RUNNING")
+        eventually(lambda: "freqtrade.state" not in self.export())
+
+    def test_standby_is_compared_with_holder(self):
+        self.start("a").ask("trades")
+        refused = self.start("b", dry_run=True)
+        self.assertEqual((refused.process.wait(TIMEOUT_S), "dry run" in refused.log.read_text()), (2, True))
+
+        self.start("c", stake_amount=20)
+        eventually(lambda: self.differences()[0])
+        self.write_config("c")
+        eventually(lambda: self.lease()["standbys"] == [{"holder": "c", "fingerprint": self.lease()["report"]["fingerprint"]}])
+        eventually(lambda: not self.differences())
+
+        self.write_config("c", dry_run=True)
+        self.assertIn("dry run", eventually(lambda: self.lease()["standbys"][0]["unfit"]))
+
+
 class TakeOver(StandbyTest):
     def test_trades_follow_the_lease(self):
         self.configure(standbys_min=1)
@@ -113,7 +162,7 @@ class TakeOver(StandbyTest):
 
         # The dead machine still has its old database, and the log beside it.
         self.assertTrue((self.directory("a") / f"{DATABASE}-wal").exists())
-        third = self.start_standby("a")
+        third = self.start_standby("a", WATCHED)
         self.assertEqual(self.hand_over(), "a")
         self.assertEqual(second.process.wait(TIMEOUT_S), LOST)
         self.assertEqual(third.ask("trades"), trades)
@@ -127,6 +176,20 @@ class TakeOver(StandbyTest):
         expiry, hand_over = self.take_overs()
         self.assertEqual([(it["cause"], it["planned"]) for it in (expiry, hand_over)], [("expired", False), ("released", True)])
         self.assertGreaterEqual(expiry["duration_ms"], 9_000)
+
+    def test_failed_successor_gives_lease_back(self):
+        first = self.start("a")
+        trades = [self.trade(first)]
+        # It gives one sign of life, and fails in its first turn.
+        ping = "import os, socket; socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM).sendto(b'WATCHDOG=1', os.environ['NOTIFY_SOCKET'])"
+        Holder(self, self.desk, [sys.executable, "-c", f"{ping}; import time; time.sleep(1); exit(2)"], self.name, f"--holder b {WATCHED}")
+        eventually(lambda: (self.lease()["standbys"][0], self.lease()["report"]))
+        token = self.lease()["token"]
+
+        failed = self.desk.command(f"lease hand-over {self.name} --reason test --yes")
+        self.assertEqual((failed.returncode, "b has got" in failed.stderr), (1, True), failed)
+        self.assertEqual(first.ask("trades"), trades)
+        self.assertEqual((self.lease()["holder"], self.lease()["token"] > token), ("a", True))
 
     def test_hung_bot_gives_way(self):
         self.configure(standbys_min=1)
@@ -372,7 +435,7 @@ class Versions(StandbyTest):
         with closing(sqlite3.connect(foreign)) as database:
             database.execute("create table foreign_rows (id)")
 
-        second = self.start("b")
+        second = self.start("b", WATCHED)
         self.assertIn("has never seen this file", eventually(lambda: self.lease()["standbys"][0]["unfit"]))
         eventually(lambda: self.lease()["report"])
         self.assertIn("no fit standby", self.desk.command(f"lease hand-over {self.name} --reason test --yes").stderr)

@@ -92,8 +92,11 @@ class Machines(unittest.TestCase):
 
     def start_standby(self) -> Machine:
         standby = Machine(self, "two" if self.holder.name == "one" else "one")
-        eventually(lambda: self.lease()["standbys"] == [{"holder": standby.name}])
+        eventually(lambda: self.is_only_standby(standby))
         return standby
+
+    def is_only_standby(self, machine: Machine) -> bool:
+        return [(it["holder"], it.get("unfit")) for it in self.lease()["standbys"]] == [(machine.name, None)]
 
     def lease(self) -> dict:
         """Returns the lease, also a free one."""
@@ -248,7 +251,7 @@ class Spot(Machines):
         self.assertIn("a restore may have taken a newer version", eventually(lambda: self.lease()["standbys"][0]["unfit"]))
         self.holder = Machine(self, self.holder.name)
         eventually(self.holder.has_turned)
-        eventually(lambda: self.lease()["standbys"] == [{"holder": standby.name}])
+        eventually(lambda: self.is_only_standby(standby))
 
         token = self.lease()["token"]
         for _ in range(2):

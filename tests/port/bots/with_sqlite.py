@@ -95,15 +95,21 @@ class Bot:
                 for row in range(int(rows)):
                     self.database.execute("replace into rows values (?, ?, ?)", (row, generation, random.randbytes(random.randrange(6000))))
 
+    def announce(self, state):
+        ping(f"\nSTATUS=State: {state}.")
+
+    def initial_state(self):
+        return os.environ.get("FREQTRADE__INITIAL_STATE")
+
     def hang(self):
         print("null", flush=True)
         signal.pause()
 
 
-def ping():
+def ping(more=""):
     if "NOTIFY_SOCKET" in os.environ:
         with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as notify:
-            notify.sendto(b"WATCHDOG=1", os.environ["NOTIFY_SOCKET"])
+            notify.sendto(f"WATCHDOG=1{more}".encode(), os.environ["NOTIFY_SOCKET"])
 
 
 def main():

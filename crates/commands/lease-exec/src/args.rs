@@ -9,7 +9,8 @@ use cli_common::failure::Failure;
 use state_file::StateFiles;
 use tenure_client::{TTL_MIN, WATCHDOG_MIN};
 
-use crate::{LOG_TARGET, port};
+use crate::freqtrade::Configuration;
+use crate::port;
 
 /// Arguments of `tenure lease exec`.
 #[derive(Args, Debug)]
@@ -36,7 +37,7 @@ pub struct Exec {
     #[arg(long, value_parser = humantime::parse_duration, value_name = "TIME", default_value = "2m", requires = "watchdog")]
     pub(crate) start_timeout: Duration,
     /// Make this file follow the lease: an SQLite database, or a file that the program closes after each
-    /// write. Repeatable.
+    /// write. Repeatable. Default with `--preset freqtrade`: its database.
     #[arg(long, value_name = "PATH")]
     pub(crate) state_file: Vec<PathBuf>,
     /// Program to run, with its arguments.
@@ -57,22 +58,27 @@ pub struct Guard {
 }
 
 impl Exec {
-    pub(crate) fn state_files(&self) -> Result<Option<StateFiles>, Failure> {
-        if self.state_file.is_empty() {
+    /// Returns the files that the flags name, or else Freqtrade's database.
+    pub(crate) fn state_files(
+        &self,
+        freqtrade: Option<&Configuration>,
+    ) -> Result<Option<StateFiles>, Failure> {
+        let paths = state_paths(&self.state_file, freqtrade);
+        if paths.is_empty() {
             return Ok(None);
         }
-        let files = StateFiles::new(&self.name, &self.state_file);
+        let files = StateFiles::new(&self.name, &paths);
         files.map(Some).map_err(|error| Failure::usage(format!("--state-file: {error}")))
     }
 
-    pub(crate) fn warn_of_unshared_database(&self) {
-        if self.port.is_for_freqtrade() && self.state_file.is_empty() {
-            tracing::warn!(
-                target: LOG_TARGET,
-                "without --state-file a standby needs a shared database (db_url), or it buys the open trades again"
-            );
-        }
+    pub(crate) fn words(&self) -> Vec<String> {
+        self.command.iter().map(|word| word.to_string_lossy().into_owned()).collect()
     }
+}
+
+pub(crate) fn state_paths(named: &[PathBuf], freqtrade: Option<&Configuration>) -> Vec<PathBuf> {
+    let database = freqtrade.filter(|_| named.is_empty()).and_then(|it| it.database().file());
+    named.iter().cloned().chain(database).collect()
 }
 
 pub(crate) fn watchdog(text: &str) -> Result<Duration, String> {

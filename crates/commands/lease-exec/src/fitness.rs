@@ -11,16 +11,18 @@ use tenure_client::{Client, v1};
 use tokio::sync::watch;
 use tokio::time::sleep;
 
+use crate::freqtrade::{Condition, Inspection};
 use crate::limits::FITNESS_INTERVAL;
 
 /// The result of the last check.
 #[derive(Clone, Debug)]
 pub(crate) struct Fitness {
-    /// The reason why the program cannot be executed. The machine still takes a free lease, and then ends
-    /// with 126 or 127.
-    pub(crate) program_fault: Option<String>,
-    /// With `Err`, the machine cannot put the right state in place, and never takes the lease.
-    pub(crate) files: Result<(), String>,
+    /// The reason why the program would fail. The machine still takes a free lease, because a try shows more
+    /// than a check.
+    program_fault: Option<String>,
+    /// With `Err`, the machine cannot put the right state in place.
+    files: Result<(), String>,
+    bot: Condition,
     pub(crate) reaches_exchange: bool,
 }
 
@@ -30,13 +32,27 @@ pub(crate) struct Needs<'a> {
     pub(crate) program: &'a OsStr,
     pub(crate) files: Option<&'a StateFiles>,
     pub(crate) port: Option<&'a Settings>,
+    pub(crate) inspection: &'a Inspection,
 }
 
 impl Fitness {
     /// Returns this machine's announcement to the cluster. An empty `unfit` means that it could start.
     pub(crate) fn standby(&self, holder: &str) -> v1::Standby {
-        let unfit = self.files.clone().err().or(self.program_fault.clone()).unwrap_or_default();
-        v1::Standby { holder: holder.to_owned(), unfit, reaches_exchange: self.reaches_exchange }
+        v1::Standby {
+            holder: holder.to_owned(),
+            unfit: self
+                .obstacle()
+                .or(self.program_fault.clone())
+                .or(self.bot.fault.clone())
+                .unwrap_or_default(),
+            reaches_exchange: self.reaches_exchange,
+            fingerprint: self.bot.fingerprint.clone(),
+        }
+    }
+
+    /// Returns why this machine must not take the lease.
+    pub(crate) fn obstacle(&self) -> Option<String> {
+        self.files.clone().err().or(self.bot.obstacle.clone())
     }
 }
 
@@ -47,7 +63,7 @@ impl Needs<'_> {
             Err(Error::Cluster(error)) if error.is_permanent() => return Err(error),
             checked => checked.map_err(|error| error.to_string()),
         };
-        Ok(Fitness { program_fault: program_fault(self.program), files, reaches_exchange: false })
+        Ok(self.fitness(files, false))
     }
 
     /// Keeps the fitness current. Never returns.
@@ -71,12 +87,13 @@ impl Needs<'_> {
                 Err(Error::Cluster(error)) if !error.is_permanent() => fitness.borrow().files.clone(),
                 checked => checked.map_err(|error| error.to_string()),
             };
-            fitness.send_replace(Fitness {
-                program_fault: program_fault(self.program),
-                files,
-                reaches_exchange,
-            });
+            fitness.send_replace(self.fitness(files, reaches_exchange));
         }
+    }
+
+    fn fitness(&self, files: Result<(), String>, reaches_exchange: bool) -> Fitness {
+        let program_fault = find_program(self.program).err();
+        Fitness { program_fault, files, bot: self.inspection.condition(), reaches_exchange }
     }
 
     async fn check_files(&self) -> Result<(), Error> {
@@ -87,8 +104,9 @@ impl Needs<'_> {
     }
 }
 
-/// Returns why a program cannot be executed. A name without a slash is searched as execvp(3) does.
-fn program_fault(program: &OsStr) -> Option<String> {
+/// Returns the file of a program, or why it cannot be executed. A name without a slash is searched as
+/// execvp(3) does.
+pub(crate) fn find_program(program: &OsStr) -> Result<PathBuf, String> {
     let candidates: Vec<PathBuf> = if program.as_encoded_bytes().contains(&b'/') {
         vec![program.into()]
     } else {
@@ -97,11 +115,11 @@ fn program_fault(program: &OsStr) -> Option<String> {
     };
 
     let is_executable = |path: &Path| path.is_file() && rustix::fs::access(path, Access::EXEC_OK).is_ok();
-    if candidates.iter().any(|path| is_executable(path)) {
-        return None;
+    if let Some(path) = candidates.iter().find(|path| is_executable(path)) {
+        return Ok(path.clone());
     }
 
     let why =
         if candidates.iter().any(|path| path.exists()) { "is not executable" } else { "does not exist" };
-    Some(format!("{} {why}", program.to_string_lossy()))
+    Err(format!("{} {why}", program.to_string_lossy()))
 }

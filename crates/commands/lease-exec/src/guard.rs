@@ -28,7 +28,7 @@ use crate::supervision::{Supervision, Termination};
 use crate::{Guard, process_tree};
 
 /// This binary, even if its file was replaced while the keeper waited for the lease.
-const SELF: &str = "/proc/self/exe";
+pub(crate) const SELF: &str = "/proc/self/exe";
 
 /// The hidden subcommand of the guard.
 const VERB: &str = "lease-guard";

@@ -20,6 +20,7 @@ use tokio::time::{MissedTickBehavior, interval, timeout};
 
 use crate::LOG_TARGET;
 use crate::boot_clock::BootTimer;
+use crate::freqtrade::Pause;
 use crate::guard_link::{ExitReport, GuardCommand, GuardLink};
 use crate::limits::{
     HAND_OVER_STOP_MAX, KILLS_WITHIN, LAST_REPORT_WITHIN, LAST_WORD_WITHIN, LOOK_INTERVAL, QUIET_WAIT_MAX,
@@ -32,7 +33,8 @@ use crate::terms::{Deadlines, Terms};
 /// Exit code of a program that SIGKILL ended, as shells report it.
 pub(crate) const KILLED: u8 = 137;
 
-/// Reason of a hand-over that no operator has asked for.
+/// Reasons of a hand-over that change what follows it.
+pub(crate) const BY_OPERATOR: &str = "an operator has asked for it";
 const CUT_OFF: &str = "this machine does not reach the exchange, and a standby does";
 
 /// The end of the program.
@@ -108,6 +110,11 @@ impl<'a> Holder<'a> {
     ) -> Result<End> {
         others.discard();
         let report = self.watch(client, stops, others).await?;
+
+        // A request to stop also ends the machine's part in a hand-over.
+        if self.is_asked_to_stop && matches!(self.cause, Some(Cause::HandedOver(BY_OPERATOR))) {
+            self.cause = Some(Cause::Signaled);
+        }
 
         // A program can end before the report of the cause has arrived. The release alone would count as a
         // crash, or as planned.
@@ -217,7 +224,7 @@ impl<'a> Holder<'a> {
     /// hand over.
     fn on_answer(&mut self, answer: v1::ReportHolderResponse) -> io::Result<()> {
         self.progress.note_standbys(&answer.lease.unwrap_or_default().standbys, BootTime::now());
-        if answer.hand_over { self.hand_over("an operator has asked for it") } else { Ok(()) }
+        if answer.hand_over { self.hand_over(BY_OPERATOR) } else { Ok(()) }
     }
 
     /// Checks whether the bot must be stopped, and takes the next step of a stop that has begun. Runs every
@@ -250,6 +257,10 @@ impl<'a> Holder<'a> {
             self.hand_over(
                 "a position was closed without the bot, which reads its positions at its next start",
             )?;
+        }
+
+        if self.progress.pause.as_ref().is_some_and(Pause::is_imposed_again) {
+            self.hand_over("its reload has brought back a pause that its owner had ended")?;
         }
 
         // A planned stop, of this call or an earlier one, may have reached its quiet moment.

@@ -6,10 +6,13 @@
 //! The exit code is that of the program, or 75 if the lease was not acquired in time, or 76 if the lease was
 //! lost or given up and the program stopped. If the guard is killed, the keeper kills the program and exits
 //! with 1.
+//!
+//! After an operator's hand-over the keeper stays until the successor works. If that fails, it begins again.
 
 use std::ffi::OsStr;
+use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::ExitCode;
+use std::process::{Command, ExitCode};
 use std::time::Duration;
 
 use anyhow::{Context, Result};
@@ -18,19 +21,22 @@ use cli_common::output::{Format, rfc3339};
 use cli_common::target::{LOGIN_VARIABLES, Target};
 use domain::elections::history::BY_HAND_HOLDER;
 use exchange_port::Traffic;
+use futures_util::future::OptionFuture;
 use state_file::{BotEnd, Saver, StateFiles};
 use tenure_client::{Client, LeaseGuard, v1};
 use tokio::time::timeout;
 
 use crate::fitness::Needs;
+use crate::freqtrade::{Configuration, Inspection, Pause};
 use crate::guard_link::GuardLink;
-use crate::holding::{Cause, End, Holder, KILLED};
+use crate::holding::{BY_OPERATOR, Cause, End, Holder, KILLED};
 use crate::limits::{GIVE_WAY_COOLDOWN, LAST_SAVE_WITHIN};
 use crate::port::BoundPort;
 use crate::progress::Progress;
 use crate::service_signals::ServiceSignals;
 use crate::signs::{Check, NotifySocket, Signs};
 use crate::stop_signals::StopSignals;
+use crate::succession::{self, Outcome};
 use crate::terms::Terms;
 use crate::waiting::{Grant, STOPPED, acquire, release, stopped, unless_stopped};
 use crate::watchdog::Watchdog;
@@ -45,28 +51,84 @@ struct Keeper<'a> {
     target: &'a Target,
     format: Format,
     client: Client,
+    holder: String,
     stops: StopSignals,
     other_signals: ServiceSignals,
     files: Option<StateFiles>,
     /// Set once the files are in place.
     saver: Option<Saver>,
+    inspection: Inspection,
+    /// Whether the bot's owner can pause it, and the keeper hears of that.
+    can_be_paused: bool,
+}
+
+/// What follows a run of the keeper.
+enum Sequel {
+    Exit(ExitCode),
+    /// The successor of a hand-over has failed.
+    Return,
 }
 
 pub fn run(exec: &Exec, target: &Target, format: Format) -> Result<ExitCode> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(keep(exec, target, format))
+    run_with(exec, None, target, format)
 }
 
-async fn keep(exec: &Exec, target: &Target, format: Format) -> Result<ExitCode> {
+/// Does the same as [`run`] for a caller that may have read Freqtrade's configuration already.
+pub(crate) fn run_with(
+    exec: &Exec,
+    freqtrade: Option<Configuration>,
+    target: &Target,
+    format: Format,
+) -> Result<ExitCode> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let sequel = runtime.block_on(keep(exec, freqtrade, target, format));
+    drop(runtime);
+
+    match sequel? {
+        Sequel::Exit(code) => Ok(code),
+        // A new image of this process has none of the threads and sockets of the last grant.
+        Sequel::Return => {
+            let mut arguments = std::env::args_os();
+            let mut again = Command::new(guard::SELF);
+            let error = again.arg0(arguments.next().unwrap_or_default()).args(arguments).exec();
+            Err(error).context("the successor has failed, and this command cannot be started again")
+        }
+    }
+}
+
+async fn keep(
+    exec: &Exec,
+    freqtrade: Option<Configuration>,
+    target: &Target,
+    format: Format,
+) -> Result<Sequel> {
     let options = target.options()?;
-    let stops = StopSignals::listen()?;
+    let mut stops = StopSignals::listen()?;
     let other_signals = ServiceSignals::listen()?;
-    let files = exec.state_files()?;
     let port = exec.port.bind(&exec.name, &target.endpoints, &options)?;
     let client = Client::new(&target.endpoints, options)?;
-    exec.warn_of_unshared_database();
 
-    let mut keeper = Keeper { exec, target, format, client, stops, other_signals, files, saver: None };
+    let freqtrade = match freqtrade {
+        None if exec.port.is_for_freqtrade() => {
+            Some(unless_stopped(exec, &mut stops, read_freqtrade(exec)).await?)
+        }
+        known => known,
+    };
+    let mut keeper = Keeper {
+        files: exec.state_files(freqtrade.as_ref())?,
+        holder: exec.holder.clone().unwrap_or_else(|| unique_holder_name(&exec.command[0])),
+        saver: None,
+        can_be_paused: freqtrade.as_ref().is_some_and(Configuration::has_controls)
+            && exec.watchdog.is_some()
+            && exec.check.is_none(),
+        inspection: freqtrade.map(|it| Inspection::start(exec.words(), it)).unwrap_or_default(),
+        exec,
+        target,
+        format,
+        client,
+        stops,
+        other_signals,
+    };
     let grant = keeper.wait_for_lease(port.as_ref()).await?;
     let end = keeper.hold(&grant, port).await;
 
@@ -76,36 +138,56 @@ async fn keep(exec: &Exec, target: &Target, format: Format) -> Result<ExitCode> 
     // The lease is released only if no process of the program is left. Otherwise it must expire.
     if ended.is_ok() {
         keeper.save_last_changes(&grant.lease, &end).await;
-        release(grant.lease, has_failed(&end)).await;
+        if !matches!(end, Ok(End { cause: Cause::HandedOver(BY_OPERATOR), .. })) {
+            release(grant.lease, has_failed(&end)).await;
+        } else if keeper.give_way(grant.lease).await {
+            tracing::warn!(target: LOG_TARGET, lease = exec.name, "no successor works; taking the lease back");
+            return Ok(Sequel::Return);
+        }
     }
 
     let program = exec.command[0].to_string_lossy();
     ended.with_context(|| {
         format!("processes of {program} may still run, so lease {} must expire", exec.name)
     })?;
-    Ok(exit_code(exec, end?)?)
+    Ok(Sequel::Exit(exit_code(exec, end?)?))
+}
+
+async fn read_freqtrade(exec: &Exec) -> Result<Configuration, Failure> {
+    let configuration = Configuration::read(&exec.words()).await;
+    configuration.check()?;
+
+    // A wrong guess buys nothing twice: without its file, no bot starts on a strategy that has a position.
+    if !configuration.knows_database() && exec.state_file.is_empty() {
+        tracing::warn!(
+            target: LOG_TARGET,
+            why = configuration.unread,
+            "Freqtrade's configuration cannot be read, so its default database follows the lease; name another in FREQTRADE__DB_URL"
+        );
+    }
+    Ok(configuration)
 }
 
 impl Keeper<'_> {
     /// Waits as a standby until the lease is granted. Fails on a signal, at the end of `--wait`, or if the
     /// cluster refuses for good.
     async fn wait_for_lease(&mut self, port: Option<&BoundPort>) -> Result<Grant, Failure> {
-        let Self { exec, client, stops, files, .. } = self;
+        let Self { exec, client, holder, stops, files, inspection, .. } = self;
         if let Some(port) = port {
             unless_stopped(exec, stops, port.check(client)).await?;
         }
 
-        let holder = exec.holder.clone().unwrap_or_else(|| unique_holder_name(&exec.command[0]));
-        let wanted = Terms::of(exec.ttl).lease(&exec.name, &holder);
+        let wanted = Terms::of(exec.ttl).lease(&exec.name, holder);
         let needs = Needs {
             client,
             program: &exec.command[0],
             files: files.as_ref(),
             port: port.map(BoundPort::settings),
+            inspection,
         };
 
         let grant = acquire(&needs, exec, &wanted, stops).await?;
-        tracing::info!(target: LOG_TARGET, lease = exec.name, holder, token = grant.lease.token(), "acquired");
+        tracing::info!(target: LOG_TARGET, lease = exec.name, holder = holder.as_str(), token = grant.lease.token(), "acquired");
         Ok(grant)
     }
 
@@ -126,9 +208,20 @@ impl Keeper<'_> {
             started = self.start_program(grant, port) => started?,
             never = report_start => never,
         };
-        Holder::new(&grant.lease, Terms::of(self.exec.ttl), guard, progress)
-            .run(&self.client, &mut self.stops, &mut self.other_signals)
-            .await
+
+        let store_pause = progress.pause.as_ref().map(|pause| pause.store(&client, &grant.lease));
+        let holder = Holder::new(&grant.lease, Terms::of(self.exec.ttl), guard, progress);
+        tokio::select! {
+            end = holder.run(&self.client, &mut self.stops, &mut self.other_signals) => end,
+            Some(never) = OptionFuture::from(store_pause) => match never {},
+        }
+    }
+
+    /// Releases the lease for an operator's hand-over. Returns whether this machine must take it back.
+    async fn give_way(&mut self, lease: LeaseGuard) -> bool {
+        let fingerprint = self.inspection.condition().fingerprint;
+        let standby = v1::Standby { holder: self.holder.clone(), fingerprint, ..Default::default() };
+        succession::give_way(&self.client, lease, &standby, &mut self.stops).await == Some(Outcome::Failed)
     }
 
     /// Puts the state files in place, opens the exchange port, and starts the guard of the program.
@@ -152,6 +245,8 @@ impl Keeper<'_> {
             environment.extend(unless_stopped(exec, &mut self.stops, started).await?);
         }
         let watchdog = self.start_watchdog(&mut environment)?;
+        let pause = self.read_pause().await?;
+        environment.extend(pause.as_ref().and_then(Pause::variable));
 
         // If the guard is killed, its children become children of this process.
         process_tree::adopt_orphans()?;
@@ -164,7 +259,10 @@ impl Keeper<'_> {
 
         // Without a cooldown, two machines with flapping routes would pass the lease back and forth.
         let cooldown = if grant.follows_cut_off_holder { GIVE_WAY_COOLDOWN } else { Duration::ZERO };
-        Ok((guard, Progress::new(watchdog, traffic, self.saver.clone(), cooldown)))
+        Ok((
+            guard,
+            Progress::new(watchdog, traffic, self.saver.clone(), self.inspection.clone(), pause, cooldown),
+        ))
     }
 
     /// Returns the variables that the program gets, and the names of those that it must not inherit.
@@ -206,6 +304,14 @@ impl Keeper<'_> {
         };
         self.saver = Some(unless_stopped(self.exec, &mut self.stops, start).await?);
         Ok(())
+    }
+
+    async fn read_pause(&mut self) -> Result<Option<Pause>, Failure> {
+        if !self.can_be_paused {
+            return Ok(None);
+        }
+        let read = async { Ok(Some(Pause::read(&self.client, &self.exec.name).await?)) };
+        unless_stopped(self.exec, &mut self.stops, read).await
     }
 
     /// Starts to listen for signs of life if the flags ask for that, and adds the variables that announce it

@@ -28,12 +28,15 @@
 //! | `fitness` | whether a standby could start |
 //! | `progress`, `watchdog`, `signs` | whether the bot works: its silence, its route to the exchange, its signs of life |
 //! | `port`, `bot` | the flags and the start of the exchange port; the bots that have a preset |
+//! | `freqtrade` | its configuration, its strategy, and a pause by its owner |
+//! | `succession` | whether the successor of a hand-over works |
 //! | `run` | `tenure run`, which chooses the flags from the desk and the bot |
 
 mod args;
 mod boot_clock;
 mod bot;
 mod fitness;
+mod freqtrade;
 mod guard;
 mod guard_link;
 mod holding;
@@ -46,6 +49,7 @@ pub mod run;
 mod service_signals;
 mod signs;
 pub mod stop_signals;
+mod succession;
 mod supervision;
 mod terms;
 mod waiting;
@@ -55,6 +59,7 @@ pub use args::{Exec, Guard};
 pub use bot::Bot;
 pub use guard::{programs_below, run as run_guard};
 pub use keeper::run;
+pub use succession::Succession;
 
 /// The target of the keeper's log lines. Operators filter by it, so it does not follow the name of the crate.
 const LOG_TARGET: &str = "tenure::exec::keeper";

@@ -74,3 +74,28 @@ pub(crate) const FITNESS_INTERVAL: Duration = Duration::from_secs(2);
 /// Time within which Freqtrade must read its account after a flatten or the exchange has closed a position:
 /// two of its turns. By itself it does so only for an entry or a fill, and on futures twice an hour.
 pub(crate) const UNREAD_CLOSE_MAX: Duration = Duration::from_secs(10);
+
+/// Time for which a successor whose signs of life nobody counts must run, before a hand-over has succeeded.
+pub(crate) const PROBATION: Duration = Duration::from_secs(10);
+
+/// Interval at which a hand-over asks whether the successor works.
+pub(crate) const SUCCESSOR_POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Time within which a standby must take a lease that was handed over. After it the former holder returns.
+pub(crate) const SUCCESSOR_WITHIN: Duration = Duration::from_secs(10);
+
+/// Time for Freqtrade's own loader to import its libraries and the strategy.
+pub(crate) const LOADER_WITHIN: Duration = Duration::from_secs(60);
+
+/// Interval at which a strategy that does not load is tried again, although its files have not changed.
+pub(crate) const FAULT_RETRY_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Least time that the default watchdog allows for Freqtrade's turns: four of its default ones.
+pub(crate) const FREQTRADE_TURNS_MIN: Duration = Duration::from_secs(20);
+
+/// Time for which Freqtrade sleeps after a temporary error, also one that no request has caused.
+pub(crate) const FREQTRADE_ERROR_PAUSE: Duration = Duration::from_secs(30);
+
+/// Most time that the default watchdog allows for Freqtrade's analysis. Longer candles take no longer to
+/// analyse, and a quarter of a day would hide a hang for six hours.
+pub(crate) const ANALYSIS_MAX: Duration = Duration::from_secs(900);

@@ -10,6 +10,7 @@ use exchange_port::Traffic;
 use state_file::Saver;
 use tenure_client::{BootTime, v1};
 
+use crate::freqtrade::{Inspection, Pause};
 use crate::limits::{
     BUSY_GAP_MAX, CUT_OFF_MAX, LOOK_GAP_MAX, PAUSE_AFTER_TEMPORARY_ERROR, QUIET_TIME, STANDBY_REACH_MIN,
     UNREAD_CLOSE_MAX,
@@ -22,6 +23,8 @@ pub(crate) struct Progress {
     /// Without a port it shows no request, ever.
     traffic: Traffic,
     files: Option<Saver>,
+    inspection: Inspection,
+    pub(crate) pause: Option<Pause>,
     looked_at: BootTime,
     /// The time of the last sign of life, or of the start.
     heard_at: BootTime,
@@ -39,6 +42,8 @@ impl Progress {
         watchdog: Option<(Watchdog, Signs)>,
         traffic: Traffic,
         files: Option<Saver>,
+        inspection: Inspection,
+        pause: Option<Pause>,
         cooldown: Duration,
     ) -> Self {
         let now = BootTime::now();
@@ -46,6 +51,8 @@ impl Progress {
             watchdog,
             traffic,
             files,
+            inspection,
+            pause,
             looked_at: now,
             heard_at: now,
             stays_until: now + cooldown,
@@ -71,6 +78,9 @@ impl Progress {
         while let Some(sign) = signs.take() {
             if matches!(sign, Sign::Alive) {
                 self.heard_at = now;
+            }
+            if let Some(pause) = &mut self.pause {
+                pause.hear(&sign);
             }
             watchdog.hear(sign);
         }
@@ -145,6 +155,8 @@ impl Progress {
             stopped: watchdog.map(Watchdog::stopped).unwrap_or_default().to_owned(),
             cut_off_ms: self.traffic.cut_off_time().map(millis),
             save_fault: self.files.as_ref().and_then(Saver::fault).unwrap_or_default(),
+            fingerprint: self.inspection.condition().fingerprint,
+            has_started: watchdog.map(Watchdog::has_started),
         }
     }
 

@@ -38,7 +38,7 @@ struct Waiter<'a> {
 
 /// The cause for which an attempt has brought no grant.
 enum Obstacle {
-    Held(v1::Lease),
+    Held(Box<v1::Lease>),
     Unanswered(Error),
     Unfit(String),
 }
@@ -92,10 +92,10 @@ impl Waiter<'_> {
         }
     }
 
-    /// Requests the lease once, if this machine could put its state in place. The outer error ends the wait,
-    /// and an obstacle leads to another attempt.
+    /// Requests the lease once, unless this machine must not take it. The outer error ends the wait, and an
+    /// obstacle leads to another attempt.
     async fn attempt(&self, stops: &mut StopSignals) -> Result<Result<Grant, Obstacle>, Failure> {
-        if let Err(why) = self.fitness.borrow().files.clone() {
+        if let Some(why) = self.fitness.borrow().obstacle() {
             return Ok(Err(Obstacle::Unfit(why)));
         }
 
@@ -104,7 +104,7 @@ impl Waiter<'_> {
             Ok(Acquisition::Granted(lease)) => {
                 Ok(Ok(Grant { lease, sent, follows_cut_off_holder: self.is_holder_cut_off.get() }))
             }
-            Ok(Acquisition::Held(held)) => Ok(Err(Obstacle::Held(held))),
+            Ok(Acquisition::Held(held)) => Ok(Err(Obstacle::Held(Box::new(held)))),
             Err(error) if error.is_permanent() => Err(error.into()),
             Err(error) => Ok(Err(Obstacle::Unanswered(error))),
         }
@@ -149,7 +149,7 @@ impl Waiter<'_> {
                 // free, so a machine that is still unfit pauses after it.
                 let unknown = v1::Lease { name: self.exec.name.clone(), ..Default::default() };
                 self.client.stand_by_as(&unknown, describe).await;
-                if self.fitness.borrow().files.is_err() {
+                if self.fitness.borrow().obstacle().is_some() {
                     sleep(PAUSE_AFTER_ERROR).await;
                 }
             }

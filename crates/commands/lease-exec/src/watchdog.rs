@@ -20,7 +20,8 @@ pub(crate) struct Watchdog {
     silence: Duration,
     /// The silence that the bot has asked for until its next sign.
     extended_to: Duration,
-    has_given_sign: bool,
+    /// Signs of life since the program was started.
+    signs: u8,
     is_busy: bool,
     is_triggered: bool,
     /// The bot's last status, if that calls it stopped.
@@ -37,7 +38,7 @@ impl Watchdog {
             signs_to_start: SIGNS_TO_START,
             silence: Duration::ZERO,
             extended_to: Duration::ZERO,
-            has_given_sign: false,
+            signs: 0,
             is_busy: false,
             is_triggered: false,
             stopped: String::new(),
@@ -47,7 +48,7 @@ impl Watchdog {
     pub(crate) fn hear(&mut self, sign: Sign) {
         match sign {
             Sign::Alive => {
-                self.has_given_sign = true;
+                self.signs = self.signs.saturating_add(1);
                 self.signs_to_start = self.signs_to_start.saturating_sub(1);
                 self.end_silence();
             }
@@ -104,7 +105,12 @@ impl Watchdog {
     }
 
     pub(crate) fn has_given_sign(&self) -> bool {
-        self.has_given_sign
+        self.signs > 0
+    }
+
+    /// Returns whether its first start is over.
+    pub(crate) fn has_started(&self) -> bool {
+        self.signs >= SIGNS_TO_START
     }
 
     pub(crate) fn silence(&self) -> Duration {

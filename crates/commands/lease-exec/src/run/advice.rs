@@ -4,12 +4,12 @@ use serde_json::Value;
 use tenure_client::v1;
 
 use super::desk::Strategy;
-use super::freqtrade::Configuration;
 use crate::Bot;
+use crate::freqtrade::{Configuration, Database};
 
 /// Returns each line that Freqtrade's configuration needs and lacks, with the reason as a comment.
 pub(super) fn lacking_lines(configuration: &Configuration, account: &v1::Account) -> Vec<String> {
-    let settings = &configuration.0;
+    let settings = &configuration.settings;
     let mut lines = Vec::new();
     let mut need = |is_lacking: bool, line: &str, why: &str| {
         if is_lacking {
@@ -17,7 +17,6 @@ pub(super) fn lacking_lines(configuration: &Configuration, account: &v1::Account
         }
     };
 
-    need(configuration.is_dry_run(), r#""dry_run": false"#, "a dry run sends no order");
     need(
         settings["initial_state"] != "running",
         r#""initial_state": "running""#,
@@ -29,9 +28,9 @@ pub(super) fn lacking_lines(configuration: &Configuration, account: &v1::Account
         "or each hand-over cancels its orders",
     );
     need(
-        settings["order_types"]["stoploss_on_exchange"] == false,
+        settings["order_types"]["stoploss_on_exchange"] != true,
         r#""stoploss_on_exchange": true"#,
-        "in order_types, or no stop protects a position while no bot runs",
+        "in order_types here or in the strategy, or no stop protects a position while no bot runs",
     );
 
     let as_account = format!("as the account {}", account.id);
@@ -83,8 +82,9 @@ pub(super) fn notes(
 }
 
 fn on_freqtrade(strategy: &Strategy, configuration: &Configuration) -> Vec<String> {
-    let exchange = &configuration.0["exchange"];
-    let mut notes = Vec::new();
+    let exchange = &configuration.settings["exchange"];
+    let mut notes =
+        Vec::from_iter(configuration.fault.iter().map(|why| format!("its strategy does not load: {why}")));
 
     // A pattern such as `.*/USDT` names no single pair.
     let pairs = exchange["pair_whitelist"].as_array().into_iter().flatten().filter_map(Value::as_str);
@@ -100,13 +100,7 @@ fn on_freqtrade(strategy: &Strategy, configuration: &Configuration) -> Vec<Strin
         notes.push("remove key and secret from its configuration: the exchange port gives it its own".into());
     }
 
-    let is_in_memory =
-        configuration.database_url().starts_with("sqlite") && configuration.database().is_none();
-    if is_in_memory {
-        notes.push(
-            "its database is in memory, so it forgets its trades at each start; set db_url to a file".into(),
-        );
-    } else if configuration.database().is_none() {
+    if configuration.database() == Database::Server {
         notes.push(
             "its database is on a server, which the standby must share; its trades are not checked".into(),
         );
@@ -121,13 +115,13 @@ mod tests {
     use super::*;
 
     fn keys(settings: Value, account: &v1::Account) -> Vec<String> {
-        let lines = lacking_lines(&Configuration(settings), account);
+        let lines = lacking_lines(&serde_json::from_value(json!({"settings": settings})).unwrap(), account);
         lines.iter().map(|line| line.split(",  //").next().unwrap().replace('"', "")).collect()
     }
 
     #[test]
     fn only_lacking_lines_are_listed() {
-        let sound = json!({"initial_state": "running", "exchange": {"name": "binance"}});
+        let sound = json!({"initial_state": "running", "order_types": {"stoploss_on_exchange": true}});
         assert!(keys(sound.clone(), &v1::Account::default()).is_empty());
 
         let futures =
@@ -135,10 +129,10 @@ mod tests {
         let account = v1::Account { futures: Some(futures), ..Default::default() };
         assert_eq!(keys(sound, &account), ["trading_mode: futures", "margin_mode: isolated"]);
 
-        let careless = json!({"dry_run": true, "cancel_open_orders_on_exit": true});
+        let careless = json!({"cancel_open_orders_on_exit": true});
         assert_eq!(
             keys(careless, &v1::Account::default()),
-            ["dry_run: false", "initial_state: running", "cancel_open_orders_on_exit: false"]
+            ["initial_state: running", "cancel_open_orders_on_exit: false", "stoploss_on_exchange: true"]
         );
     }
 }

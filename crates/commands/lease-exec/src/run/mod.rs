@@ -3,12 +3,11 @@
 //! It only chooses. The choice is printed as the `lease exec` command that it stands for, and that command is
 //! then parsed and run, so the two cannot differ.
 //!
-//! In reading order: `desk` (the strategy), `freqtrade` (the bot's configuration), `advice` (the lines that
-//! this lacks), `open_trades` (the check before the first start).
+//! In reading order: `desk` (the strategy), `advice` (the lines that the bot's configuration lacks),
+//! `open_trades` (the check before the first start).
 
 mod advice;
 mod desk;
-mod freqtrade;
 mod open_trades;
 
 use std::fmt;
@@ -27,8 +26,8 @@ use serde::Serialize;
 use tenure_client::Client;
 
 use self::desk::Strategy;
-use self::freqtrade::Configuration;
-use crate::{Bot, Exec, args};
+use crate::freqtrade::Configuration;
+use crate::{Bot, Exec, args, keeper};
 
 /// Arguments of `tenure run`.
 #[derive(Args, Debug)]
@@ -85,21 +84,21 @@ struct Choice {
 
 pub fn run(run: &Run, target: &Target, format: Format) -> Result<ExitCode> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let exec = runtime.block_on(prepare(run, target, format))?;
+    let (exec, configuration) = runtime.block_on(prepare(run, target, format))?;
     drop(runtime);
 
-    exec.map_or(Ok(ExitCode::SUCCESS), |exec| crate::run(&exec, target, format))
+    if run.dry_run { Ok(ExitCode::SUCCESS) } else { keeper::run_with(&exec, configuration, target, format) }
 }
 
-/// Chooses, prints and checks. Returns `None` for a dry run.
-async fn prepare(run: &Run, target: &Target, format: Format) -> Result<Option<Exec>> {
+/// Chooses, prints and checks. Returns the flags, and the configuration of a Freqtrade.
+async fn prepare(run: &Run, target: &Target, format: Format) -> Result<(Exec, Option<Configuration>)> {
     let client = Client::new(&target.endpoints, target.options()?)?;
     let desk = desk::read(&client, run.dry_run).await?;
     let strategy = Strategy::find(desk, &run.strategy, run.account.as_deref())?;
 
     let bot = run.preset.or_else(|| Bot::recognise(&run.command));
-    let configuration = if bot == Some(Bot::Freqtrade) { read_configuration(run)? } else { None };
-    refuse_detour(run, bot, configuration.as_ref())?;
+    let configuration = if bot == Some(Bot::Freqtrade) { Some(read_configuration(run).await?) } else { None };
+    refuse_detour(run, bot)?;
     let mut choice = choose(run, &strategy, bot, configuration.as_ref());
 
     let command = Exec::augment_args(clap::Command::new("exec").no_binary_name(true));
@@ -113,51 +112,42 @@ async fn prepare(run: &Run, target: &Target, format: Format) -> Result<Option<Ex
         (false, false) => eprintln!("{choice}"),
     }
 
-    if let Some((database, files)) = configuration.and_then(|it| it.database()).zip(exec.state_files()?) {
+    let database =
+        configuration.as_ref().filter(|it| it.knows_database()).and_then(|it| it.database().file());
+    if let Some((database, files)) = database.zip(exec.state_files(None)?) {
         open_trades::check(&client, &strategy, &database, &files, run.dry_run).await?;
     }
-    Ok((!run.dry_run).then_some(exec))
+    Ok((exec, configuration))
 }
 
 /// Reads Freqtrade's configuration. Without it the path of the database is unknown, and a guess could leave
-/// the standby without the open trades. So the operator must then name the file.
-fn read_configuration(run: &Run) -> Result<Option<Configuration>, Failure> {
-    let variables =
-        std::env::vars_os().filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+/// the standby without the open trades. So the operator must then name the database.
+async fn read_configuration(run: &Run) -> Result<Configuration, Failure> {
+    let configuration = Configuration::read(&run.command).await;
+    configuration.check()?;
 
-    match Configuration::read(&run.command, ".".as_ref(), variables) {
-        Ok(configuration) => Ok(Some(configuration)),
-        Err(_) if !run.state_file.is_empty() => Ok(None),
-        Err(problem) => Err(Failure {
-            next: "run it in the bot's directory, pass the bot its --config, or name its database with --state-file"
+    match &configuration.unread {
+        Some(problem) if !configuration.knows_database() && run.state_file.is_empty() => Err(Failure {
+            next: "run it in the bot's directory, pass the bot its --config, or name its database with --state-file or FREQTRADE__DB_URL"
                 .into(),
             ..Failure::usage(format!("Freqtrade's configuration cannot be read: {problem}"))
         }),
+        _ => Ok(configuration),
     }
 }
 
 /// Refuses a Freqtrade whose orders would miss the exchange port.
-fn refuse_detour(run: &Run, bot: Option<Bot>, configuration: Option<&Configuration>) -> Result<(), Failure> {
-    let refusal = |message: String, next: &str| Err(Failure { next: next.into(), ..Failure::usage(message) });
-
-    if let Some(exchange) = configuration.and_then(Configuration::foreign_exchange) {
-        return refusal(
-            format!("the bot would trade on {exchange} directly: the exchange port serves only Binance"),
-            r#"set "name": "binance" in the exchange of its configuration"#,
-        );
-    }
-
+fn refuse_detour(run: &Run, bot: Option<Bot>) -> Result<(), Failure> {
     let is_freqtrade = |word: &str| word.rsplit('/').next() == Some("freqtrade");
-    if bot.is_none() && run.command.iter().flat_map(|word| word.split_whitespace()).any(is_freqtrade) {
-        return refusal(
-            format!(
-                "{} seems to start Freqtrade, which would trade directly without its preset",
-                run.command[0]
-            ),
-            "add --preset freqtrade, and pass its variables on; start another program with `tenure lease exec`",
-        );
+    if bot.is_some() || !run.command.iter().flat_map(|word| word.split_whitespace()).any(is_freqtrade) {
+        return Ok(());
     }
-    Ok(())
+
+    let program = &run.command[0];
+    Err(Failure {
+        next: "add --preset freqtrade, and pass its variables on; start another program with `tenure lease exec`".into(),
+        ..Failure::usage(format!("{program} seems to start Freqtrade, which would trade directly without its preset"))
+    })
 }
 
 /// Hides the password in a word such as `postgresql://user:password@host/trades`.
@@ -172,13 +162,9 @@ fn without_password(word: &str) -> String {
 
 fn choose(run: &Run, strategy: &Strategy, bot: Option<Bot>, configuration: Option<&Configuration>) -> Choice {
     let Strategy { settings, account, .. } = strategy;
-    let usual_watchdog = configuration.map_or(freqtrade::WATCHDOG_MIN, Configuration::watchdog);
-    let watchdog = run.watchdog.or((bot == Some(Bot::Freqtrade)).then_some(usual_watchdog));
-
-    let mut state_files = run.state_file.clone();
-    if state_files.is_empty() {
-        state_files.extend(configuration.and_then(Configuration::database));
-    }
+    let watchdog = run.watchdog.or(configuration.map(Configuration::watchdog));
+    let state_files = args::state_paths(&run.state_file, configuration);
+    let configuration = configuration.filter(|it| it.unread.is_none());
 
     let mut arguments = vec![
         settings.lease.clone(),

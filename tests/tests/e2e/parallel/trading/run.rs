@@ -36,7 +36,7 @@ fn freqtrade_starts_after_moving_in() {
         let refused = trader.cli.run(&run).await?;
         ensure!(refused.code == 6, "{refused:?}");
         for expected in [
-            &format!("--watchdog=20s --state-file={database} --"),
+            &format!("'--watchdog=2m 5s' --state-file={database} --"),
             r#""initial_state": "running""#,
             "position adjust --account main --strategy manual --symbol BTCUSDT --by 0.5 --price 60000",
         ] {
