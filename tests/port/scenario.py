@@ -58,7 +58,7 @@ class Scenario(DeskTest):
 
         bot.rest_order()
         eventually(lambda: len(self.open_ids()) == 1 and self.agree(bot, open_count=1))
-        with desk.switched("kill-switch engage --cancel --yes", "kill-switch release"):
+        with desk.switched("kill-switch engage --cancel --all-stops --yes", "kill-switch release"):
             bot.replace_canceled_order()
             self.wait_denied()
             eventually(lambda: self.agree(bot, open_count=0))

@@ -160,7 +160,14 @@ pub(super) fn lost_lease(record: &Record, finding: &Finding<'_>) -> Option<bool>
     let mut leases = record.leases.iter().filter(|(strategy, _)| *strategy == finding.subject);
     let is_held =
         leases.any(|(_, time)| (time.start + IN_FLIGHT_MS..time.end - IN_FLIGHT_MS).contains(&finding.at_ms));
-    Some(finding.harm == Harm::LateCancel && record.has_dead_man_switch && !is_held)
+
+    // An outage can keep that cancel from the exchange for longer.
+    let is_delayed = record.outages.iter().any(|outage| {
+        (outage.start..outage.end + RECOVERY_MS).contains(&finding.at_ms)
+            && has_lease_lapsed(record, &finding.subject, outage.start..finding.at_ms)
+            && finding.order.is_some_and(|order| order.placed_ms < outage.start && !order.is_stop)
+    });
+    Some(finding.harm == Harm::LateCancel && record.has_dead_man_switch && (!is_held || is_delayed))
 }
 
 /// Excuses the cancel of an order that `tenure stop` has covered, if it left no position bare. Only an outage
