@@ -104,7 +104,7 @@ class Scenario(DeskTest):
         standby = start_standby()
         bot.holder.stop()
         eventually(lambda: self.agree(standby, open_count=1))
-        with self.desk.switched("kill-switch engage --cancel --yes", "kill-switch release"):
+        with self.desk.switched("kill-switch engage --cancel --all-stops --yes", "kill-switch release"):
             eventually(lambda: self.agree(standby, open_count=0))
 
     def purchases(self):
