@@ -132,9 +132,13 @@ class Requests(FuturesScenario):
         self.assert_refused(self.send("POST order", RESTING, price="60100"), -5022)
         self.assert_refused(self.send("POST algoOrder", STOP, quantity="0.002", triggerPrice="61000"), -2021)
 
-    def test_freqtrades_ccxt_knows_the_refusals(self) -> None:
+    def use_freqtrades_port(self) -> None:
+        """With its database on a server, Freqtrade has no state file, to which the test would have to write its orders."""
         self.port.holder.stop()
-        self.port = Port(self, self.desk, strategy="hedge", flags="--ttl 60s --preset freqtrade")
+        self.port = Port(self, self.desk, strategy="hedge", flags="--ttl 60s --preset freqtrade", FREQTRADE__DB_URL="postgresql:///trades")
+
+    def test_freqtrades_ccxt_knows_the_refusals(self) -> None:
+        self.use_freqtrades_port()
 
         for request, params, error in (
             ("POST algoOrder", STOP | {"quantity": "0.002", "triggerPrice": "61000"}, ccxt.OrderImmediatelyFillable),
@@ -145,8 +149,7 @@ class Requests(FuturesScenario):
                 ccxt.binanceusdm().handle_errors(status, "", f"http://{self.port.address}/", "POST", {}, json.dumps(body), body, {}, None)
 
     def test_freqtrades_cancel_waits_for_breaker(self) -> None:
-        self.port.holder.stop()
-        self.port = Port(self, self.desk, strategy="hedge", flags="--ttl 60s --preset freqtrade")
+        self.use_freqtrades_port()
 
         self.ok("POST order", MARKET)
         stop = {"algoId": self.ok("POST algoOrder", STOP, quantity="0.002")["algoId"]}
