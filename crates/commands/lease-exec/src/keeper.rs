@@ -62,7 +62,7 @@ struct Keeper<'a> {
     can_be_paused: bool,
 }
 
-/// What follows a run of the keeper.
+/// The next step after a run of the keeper.
 enum Sequel {
     Exit(ExitCode),
     /// The successor of a hand-over has failed.
