@@ -27,14 +27,12 @@ def inspect(arguments: list[str]) -> Json:
     except FreqtradeException as error:
         return {"unread": first_line(error)}
 
-    directories = [Path(config["user_data_dir"], "strategies"), *map(Path, filter(None, [config.get("strategy_path")]))]
-    files = config["config_files"] + directories + [file for it in directories for end in ("*.py", "*.json") for file in it.glob(end)]
     strategy = load_strategy(config)
 
     # Flags and the strategy can set these too.
     effective = {key: config[key] for key in ("dry_run", "strategy", "timeframe", "order_types") if key in config}
     settings = config["original_config"] | effective | {"db_url": escaped(config["db_url"])}
-    return strategy | {"settings": settings, "files": files + strategy.get("files", [])}
+    return strategy | {"settings": settings, "files": config["config_files"] + strategy["files"]}
 
 
 def load_strategy(config: Json) -> Json:
@@ -46,7 +44,8 @@ def load_strategy(config: Json) -> Json:
         validate_config_consistency(config)
     except Exception as error:
         causes = [record.getMessage() for record in warnings.buffer if record.name.endswith("iresolver")]
-        return {"fault": causes[-1] if causes else first_line(error)}
+        directories = [Path(config["user_data_dir"], "strategies"), *map(Path, filter(None, [config.get("strategy_path")]))]
+        return {"fault": causes[-1] if causes else first_line(error), "files": [file for it in directories for file in it.glob("*.py")]}
 
     # A strategy can import the modules beside it, and has its parameters in a file of its own name.
     own = Path(strategy.__file__)
