@@ -9,7 +9,7 @@ use std::sync::atomic::Ordering;
 use domain::trading::venue::Venue;
 use domain::{State, Symbol};
 use tokio::time::{Instant, sleep};
-use venue::{Purpose, ReadKind, SymbolRules};
+use venue::{Purpose, ReadError, ReadKind, SymbolRules};
 
 use crate::budget::Priority;
 use crate::controller::Controller;
@@ -52,7 +52,9 @@ impl Controller {
 
             // A read that fails waits for the interval too.
             last_read = Some((Instant::now(), configuration.revision()));
-            read_rules(exchange, venue).await;
+            if let Err(error) = read_rules(exchange, venue).await {
+                tracing::warn!(venue = %exchange.venue, %error, "cannot read the rules of the symbols");
+            }
         }
     }
 }
@@ -72,15 +74,11 @@ fn has_halted_position(state: &State, exchange: &SharedExchange) -> bool {
 }
 
 /// Queries the rules of the venue's symbols, and publishes them to the accounts of the exchange.
-async fn read_rules(exchange: &SharedExchange, venue: &Venue) {
+pub(crate) async fn read_rules(exchange: &SharedExchange, venue: &Venue) -> Result<(), ReadError> {
     let symbols: BTreeSet<Symbol> = venue.symbols.keys().cloned().collect();
-    match exchange.adapter.symbol_rules(&symbols).await {
-        Ok(mut listed) => {
-            let rules = symbols.iter().map(|symbol| (symbol.clone(), listed.remove(symbol))).collect();
-            exchange.rules.send_replace(rules);
-        }
-        Err(error) => {
-            tracing::warn!(venue = %exchange.venue, %error, "cannot read the rules of the symbols")
-        }
-    }
+    let mut listed = exchange.adapter.symbol_rules(&symbols).await?;
+    exchange
+        .rules
+        .send_replace(symbols.iter().map(|symbol| (symbol.clone(), listed.remove(symbol))).collect());
+    Ok(())
 }

@@ -58,6 +58,8 @@ pub(super) struct Plan {
     pub(super) retries: Vec<Close>,
     pub(super) stop_steps: BTreeMap<OrderId, StopStep>,
     pub(super) residuals: Vec<Residual>,
+    /// The symbols of those residuals that are left because of a halt.
+    pub(super) halted: BTreeSet<Symbol>,
     /// The first reason why the flatten cannot end yet.
     pub(super) waits_for: Option<String>,
     /// Positions on which the exchange and the log disagree, each with its quantity in the log.
@@ -84,9 +86,12 @@ impl Pass<'_> {
 
         // An open order can still make a position. One in a halted symbol can be filled as soon as the halt
         // ends, before its cancel arrives. Only a removed symbol never trades again.
-        let is_removed = |symbol| self.halt(symbol).is_some_and(|it| it.cause == BlockCause::UnknownSymbol);
-        let mut awaited = self.awaited.iter().filter(|(symbol, _)| !is_removed(*symbol));
+        let is_blocked_as = |symbol: &Symbol, cause| self.halt(symbol).is_some_and(|it| it.cause == cause);
+        let mut awaited = self.awaited.iter().filter(|it| !is_blocked_as(it.0, BlockCause::UnknownSymbol));
         plan.waits_for = awaited.next().map(|(symbol, order)| awaiting(symbol, *order)).or(plan.waits_for);
+
+        let left = plan.residuals.iter().map(|residual| residual.symbol.clone());
+        plan.halted = left.filter(|symbol| is_blocked_as(symbol, BlockCause::Halted)).collect();
 
         // Retries that overlap could keep the flatten from ever ending.
         let mut awaited = self.awaited.values().filter_map(|id| self.state.orders().get(*id));

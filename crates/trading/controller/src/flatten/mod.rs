@@ -23,13 +23,15 @@ use domain::trading::flatten::Residual;
 use domain::trading::{Market, PositionKey, Subject, Total};
 use domain::{Action, Symbol};
 use tokio::time::Instant;
-use venue::{Holdings, Purpose};
+use venue::{Holdings, Purpose, ReadKind};
 
 use self::closing::{Pass, Plan, awaited_orders, delays_round};
 use crate::account::AccountHandle;
+use crate::budget::Priority;
 use crate::controller::Controller;
 use crate::limits::{FLATTEN_ROUND_PAUSE, FLATTEN_RULES_WAIT, RETRY_PAUSE, RETRY_PAUSE_MAX};
 use crate::reconciler::{Reconciler, backoff};
+use crate::rules::read_rules;
 
 /// This leader's timers for the flatten of one kill switch.
 #[derive(Default)]
@@ -177,7 +179,7 @@ impl Flattener<'_> {
             Err(error) => return format!("the account cannot be read: {error}"),
         };
 
-        let Plan { mut orders, retries, stop_steps, residuals, waits_for, doubted } =
+        let Plan { mut orders, retries, stop_steps, residuals, halted, waits_for, doubted } =
             self.plan(subject, &holdings, settled, timers);
         self.note_doubts(timers, doubted);
         self.propose_stop_steps(stop_steps, timers).await;
@@ -194,7 +196,36 @@ impl Flattener<'_> {
         match waits_for {
             Some(reason) => reason,
             None if timers.has_ended => "its residual positions are retried".into(),
-            None => self.end_flatten(subject, residuals).await,
+            None => match self.confirm_halts(&halted).await {
+                Ok(()) => self.end_flatten(subject, residuals).await,
+                Err(reason) => reason,
+            },
+        }
+    }
+
+    /// Fails unless the exchange still halts these symbols. The log learns of the end of a halt some seconds
+    /// late, and no position may be given up for one that is over.
+    async fn confirm_halts(&self, halted: &BTreeSet<Symbol>) -> Result<(), String> {
+        if halted.is_empty() {
+            return Ok(());
+        }
+
+        let exchange = self.handle.exchange();
+        let configuration = self.controller.0.replica.local().trading().configuration.clone();
+        let venue = configuration.venue(&exchange.venue).ok_or("the desk does not have the venue")?;
+        let _reservation = exchange
+            .reserve(&[ReadKind::SymbolRules], Priority::Urgent)
+            .ok_or("the rate limit has no room to read the rules of the symbols")?;
+        read_rules(exchange, venue)
+            .await
+            .map_err(|error| format!("the rules of the symbols cannot be read: {error}"))?;
+
+        let rules = exchange.rules.borrow();
+        let trades =
+            |symbol: &&Symbol| rules.get(*symbol).into_iter().flatten().any(|it| it.halted.is_none());
+        match halted.iter().find(trades) {
+            Some(symbol) => Err(format!("the halt of {symbol} has just ended")),
+            None => Ok(()),
         }
     }
 

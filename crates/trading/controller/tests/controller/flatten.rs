@@ -413,11 +413,28 @@ async fn flatten_outwaits_entry_in_halted_symbol() {
     harness.call_simulator("POST", "/halt", json!({"symbol": SYMBOL, "status": "TRADING"})).await;
     harness.end_at_exchange("/fill", SYMBOL, entry).await;
 
-    // The fill arrives before the rules are read again, so its coins are a rest, and no success is reported.
-    assert_eq!(
-        harness.until_flattened().await,
-        ["A0003USDT 0.999: the exchange has halted the symbol (HALT)"]
-    );
+    assert_eq!(harness.until_flattened().await, [""; 0]);
+    assert_eq!(closing_orders(&harness.mass_cancel().await), 1);
+    assert_eq!(harness.spot_balance(SYMBOL, "0").await, parse("0"));
+}
+
+/// The rules are read every few seconds, so the log still has the halt when most of these flattens begin.
+#[tokio::test(start_paused = true)]
+async fn flatten_sells_at_any_time_after_a_halt() {
+    for seconds in [0, 1, 3, 5] {
+        let mut harness = Harness::with_slow_heartbeat(json!({}), 3).await;
+        harness.buy_spot(SYMBOL, "1").await;
+        harness.quote("spot", SYMBOL, "BUY", "20", "98").await;
+        harness.call_simulator("POST", "/halt", json!({"symbol": SYMBOL, "status": "HALT"})).await;
+        within(35, "the halt", async || harness.symbol_block(SYMBOL).await.is_some()).await;
+
+        harness.call_simulator("POST", "/halt", json!({"symbol": SYMBOL, "status": "TRADING"})).await;
+        sleep(Duration::from_secs(seconds)).await;
+        harness.flatten(Subject::All).await;
+
+        assert_eq!(harness.until_flattened().await, [""; 0], "{seconds} s after the halt");
+        assert_eq!(harness.spot_balance(SYMBOL, "0").await, parse("0"), "{seconds} s after the halt");
+    }
 }
 
 /// A sale with an unknown outcome may have sold a part of the position. The flatten must send nothing until
