@@ -32,7 +32,7 @@ use domain::{AccountId, Asset, LogTime, State, Symbol};
 use tokio::time::Instant;
 use venue::{ReadError, RowSubject};
 
-use super::judgement::{Comparison, History, Judgement, Mismatch, Verdict};
+use super::judgement::{Comparison, Judgement, Mismatch, Verdict};
 use super::statement::{Flows, Statement};
 use super::{Reconciler, local_error};
 use crate::limits::{EVIDENCE_TIMEOUT, QUOTE_READS_MAX, WALLET_WAIT_MAX};
@@ -224,7 +224,13 @@ impl Reconciler<'_> {
                 }
                 Judgement::Raise(history) => raised.push((asset, history)),
                 Judgement::SetFinding(difference) => {
-                    entries.push(BalanceEntry::Difference(asset.clone(), difference))
+                    entries.push(BalanceEntry::Difference(asset.clone(), difference));
+
+                    // A finding comes from an earlier statement, and the present one can differ from it.
+                    let amount = difference.map_or(Total::ZERO, Difference::amount);
+                    if !comparison.possible_differences(asset).contains(&amount) {
+                        raised.push((asset, None));
+                    }
                 }
             }
             mismatches.assets.remove(asset);
@@ -238,10 +244,7 @@ impl Reconciler<'_> {
         let raised_assets = raised.iter().map(|(asset, _)| *asset).collect();
         let symbols = Arc::new(self.symbols_that_may_explain(venue, raised_assets));
         for (asset, history) in raised {
-            let history =
-                history.unwrap_or(History { since_ms: statement.asked_ms, differences: Vec::new() });
-            let mismatch = Mismatch { statement: statement.clone(), symbols: symbols.clone(), history };
-            mismatches.assets.insert(asset.clone(), mismatch);
+            mismatches.assets.insert(asset.clone(), Mismatch::new(statement, symbols.clone(), history));
         }
 
         (verdicts, entries)

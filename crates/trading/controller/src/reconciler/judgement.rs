@@ -66,6 +66,16 @@ pub(super) enum Judgement {
 }
 
 impl Mismatch {
+    /// Creates the mismatch that a statement raises. It has a history if it continues an earlier one.
+    pub(super) fn new(
+        statement: &Arc<Statement>,
+        symbols: Arc<BTreeSet<Symbol>>,
+        history: Option<History>,
+    ) -> Self {
+        let history = history.unwrap_or(History { since_ms: statement.asked_ms, differences: Vec::new() });
+        Self { statement: statement.clone(), symbols, history }
+    }
+
     /// Returns the difference that becomes a finding, if there is one. `then` has those that its own
     /// statement can mean, and `possible_now` those of the present one. `known` is the amount of the logged
     /// finding.

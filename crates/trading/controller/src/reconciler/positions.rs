@@ -80,14 +80,8 @@ impl Reconciler<'_> {
                     mismatches.positions.extend(mismatch.map(|mismatch| (name, mismatch)));
                 }
                 Judgement::Raise(history) => {
-                    let history =
-                        history.unwrap_or(History { since_ms: statement.asked_ms, differences: Vec::new() });
-                    let mismatch = Mismatch {
-                        statement: statement.clone(),
-                        symbols: Arc::new([symbol].into()),
-                        history,
-                    };
-                    mismatches.positions.insert(name, mismatch);
+                    let raised = Mismatch::new(statement, Arc::new([symbol].into()), history);
+                    mismatches.positions.insert(name, raised);
                 }
                 Judgement::SetFinding(finding) => {
                     if let Some(PositionDifference {
@@ -95,6 +89,17 @@ impl Reconciler<'_> {
                     }) = &finding
                     {
                         tracing::warn!(account = %self.handle.account, %symbol, side = %name.1, %expected, %actual, "a position differs from the log");
+                    }
+
+                    // A finding comes from an earlier statement, and the present one can differ from it.
+                    let amount = finding.as_ref().map_or(Total::ZERO, |finding| finding.difference.amount());
+                    if !statement
+                        .position_differences(&name, logged.quantity, &flows)
+                        .possible
+                        .contains(&amount)
+                    {
+                        let raised = Mismatch::new(statement, Arc::new([symbol].into()), None);
+                        mismatches.positions.insert(name.clone(), raised);
                     }
                     entries.push(FuturesEntry::PositionDifference(name, finding));
                 }
