@@ -71,6 +71,8 @@ pub struct Order {
     pub stop_kind: StopKind,
     /// Whether it was placed at the exchange without the cluster.
     pub is_by_hand: bool,
+    /// Whether the log shows it as the cluster's own. A restore forgets that.
+    pub is_logged_as_own: bool,
     pub placed_ms: u64,
     /// Time at which the market reached the activation price of a trailing stop; 0 for any other order.
     pub activated_ms: u64,

@@ -97,24 +97,24 @@ pub(super) fn id_in_ledger(order: &v1::Order) -> String {
     order.external_client_order_id.as_ref().unwrap_or(&order.client_order_id).clone()
 }
 
-/// Reads every page of a list, and asks for each until a node answers.
-async fn list_all(nodes: &mut Endpoints<'_>, request: v1::ListOrdersRequest) -> Vec<v1::Order> {
+/// Reads every page of the orders, and asks for each until a node answers.
+async fn list_all(nodes: &mut Endpoints<'_>) -> Vec<v1::Order> {
     let read = async |page: v1::ListOrdersRequest| loop {
         if let Ok(answer) = nodes.hedged(reads::orders(page.clone())).await {
             return answer;
         }
     };
-    reads::all_pages(request, read).await
+    reads::all_pages(reads::every_order(), read).await
 }
 
 pub(super) async fn record_ledger(load: &ProtectionLoad, random: StdRng) {
     let ledger = ledger().await;
     let mut nodes = Endpoints::new(load, random);
-    let listed = strategies_in_shared_symbol(load, &mut nodes).await;
-    let rejected_ms = rejected_ms(load, &mut nodes).await;
+    let logged = list_all(&mut nodes).await;
 
     let mut record = load.record.lock();
-    record.rejected_ms = rejected_ms;
+    record.rejected_ms = rejected_ms(load, &logged);
+    let logged = BTreeMap::from_iter(logged.iter().map(|order| (&order.client_order_id, order)));
 
     for (symbol, mut order) in orders(load, &ledger) {
         if let Some(sale) = record.sale_by_hand.as_mut().filter(|_| order.id == owner::ORDER_ID) {
@@ -122,9 +122,14 @@ pub(super) async fn record_ledger(load: &ProtectionLoad, random: StdRng) {
             continue;
         }
 
+        // The exchange cannot tell the orders of two bots in one symbol apart.
+        let in_log = logged.get(&order.id);
+        let is_shared = load.plan.bots[..2].iter().all(|bot| bot.symbol == symbol);
+        let listed = in_log.filter(|_| is_shared).map(|order| &order.strategy);
         let owner = record.symbols.iter().find(|(_, owned)| **owned == symbol).map(|(strategy, _)| strategy);
-        order.strategy = listed.get(&order.id).or(owner).expect("each traded symbol has a bot").clone();
+        order.strategy = listed.or(owner).expect("each traded symbol has a bot").clone();
         order.is_by_hand = order.id.starts_with(by_hand::PREFIX);
+        order.is_logged_as_own = in_log.is_some_and(|order| order.flags.iter().any(|flag| flag == "closing"));
 
         tracing::info!("{} {order:?}", order.placed_ms);
         for trade in trades(market(load, &ledger), &order) {
@@ -135,30 +140,14 @@ pub(super) async fn record_ledger(load: &ProtectionLoad, random: StdRng) {
     }
 }
 
-/// Returns the strategy of each order in a symbol with two bots, which the exchange cannot tell apart.
-async fn strategies_in_shared_symbol(
-    load: &ProtectionLoad,
-    nodes: &mut Endpoints<'_>,
-) -> BTreeMap<String, String> {
-    let symbol = load.plan.bots[0].symbol;
-    if load.plan.bots[1].symbol != symbol {
-        return BTreeMap::new();
-    }
-
-    let request = v1::ListOrdersRequest { symbol: symbol.into(), ..Default::default() };
-    let orders = list_all(nodes, request).await;
-    orders.into_iter().map(|order| (order.client_order_id, order.strategy)).collect()
-}
-
 /// Returns when each rejected order was authorised, if the run has paused the account for its order count.
-async fn rejected_ms(load: &ProtectionLoad, nodes: &mut Endpoints<'_>) -> Vec<u64> {
+fn rejected_ms(load: &ProtectionLoad, logged: &[v1::Order]) -> Vec<u64> {
     if !load.plan.has(Disturbance::Throttled) {
         return Vec::new();
     }
 
-    let statuses = vec![i32::from(v1::OrderStatus::Rejected)];
-    let orders = list_all(nodes, v1::ListOrdersRequest { statuses, ..Default::default() }).await;
-    orders.iter().filter_map(|order| u64::try_from(order.timestamp_ms? - EPOCH_MS).ok()).collect()
+    let rejected = logged.iter().filter(|order| order.status() == v1::OrderStatus::Rejected);
+    rejected.filter_map(|order| u64::try_from(order.timestamp_ms? - EPOCH_MS).ok()).collect()
 }
 
 /// Returns the account's orders with their symbols, and without their strategies.

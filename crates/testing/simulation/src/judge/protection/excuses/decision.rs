@@ -97,10 +97,8 @@ pub(super) fn surplus_stand_in(record: &Record, finding: &Finding<'_>) -> Option
         .bare_after(stop)
         .is_none_or(|bare| bare.end <= stop.closed_ms && !record.is_bare(&stop.strategy, stop.closed_ms));
 
-    // A stand-in copies the terms of a request that got no answer, so only an answer proves a stop the bot's.
-    let is_named = |answer: &Answer| matches!(answer, Answer::Accepted(id) if *id == stop.id);
-    let is_of_bot = record.requests.iter().any(|it| it.places.is_some() && is_named(&it.answer));
-    let is_surplus = (!(is_of_bot || stop.is_by_hand) || is_left) && leaves_cover;
+    // A stand-in can copy the terms of a request that got no answer. Only the log then tells the two apart.
+    let is_surplus = (record.is_of_cluster(stop) || stop.is_logged_as_own || is_left) && leaves_cover;
     Some(finding.harm == Harm::LateCancel && (is_surplus || has_made_room(record, stop)))
 }
 
