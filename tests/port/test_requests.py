@@ -470,6 +470,16 @@ class Requests(DeskTest):
         port.open("/ws/btcusdt@trade").close()
         self.assertEqual(proxy.tunnels, [(f"127.0.0.1:{self.desk.port}", "Basic YTpi")] * 2)
 
+    def test_only_symbols_of_strategy_are_trading(self):
+        def set_symbols(symbols):
+            self.desk.configure(lambda desk: desk["strategies"]["grid"].update(symbols=symbols))
+
+        self.addCleanup(self.desk.configure, lambda desk: desk["strategies"]["grid"].pop("symbols"))
+        for symbols, of_ether in ((["BTCUSDT"], "BREAK"), (["BTCUSDT", "ETHUSDT"], "TRADING")):
+            set_symbols(symbols)
+            listed = {it["symbol"]: it["status"] for it in self.port.raw("GET", "/api/v3/exchangeInfo", headers=GZIP).body["symbols"]}
+            self.assertEqual((listed["BTCUSDT"], listed["ETHUSDT"]), ("TRADING", of_ether))
+
     def test_exchange_info_has_stricter_rules(self):
         def set_tick(tick):
             self.desk.configure(lambda desk: desk["venues"]["sim"]["symbols"]["BTCUSDT"].update(tick=tick))

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use tenure_client::v1::{self, Instrument};
+use tenure_client::{Client, Error};
 use tokio::time::{sleep, timeout};
 
 use crate::cluster::{Deadline, configuration};
@@ -76,6 +77,22 @@ impl Port {
                 Arc::new(Desk::from_configuration(configuration, &self.settings, &self.exchange.venue));
         }
         self.last_desk()
+    }
+
+    /// Reads the strategy's positions on the port's account.
+    pub(crate) async fn own_positions(&self, deadline: Deadline) -> Result<Vec<v1::Position>, Error> {
+        let request = &v1::PositionsRequest {
+            account: self.settings.account.clone(),
+            strategy: self.settings.strategy.clone(),
+            ..Default::default()
+        };
+        let read = |node| async move { Client::accounts(node).positions(request.clone()).await };
+        let mut positions =
+            self.client.call_until(deadline.retry_deadline, deadline.limit, read).await?.positions;
+
+        // The reply can also have the rows of the whole account, which have no strategy.
+        positions.retain(|position| position.strategy() == request.strategy);
+        Ok(positions)
     }
 
     /// Keeps the desk current while a bot listens to events, which show only the symbols that its strategy

@@ -59,6 +59,8 @@ pub(crate) struct Dialect {
     pub(crate) public_weight_max: u32,
     /// Tightens a symbol of `exchangeInfo`, so that an order which meets its rules also passes the desk.
     pub(crate) tighten: fn(&mut Value, &Instrument),
+    /// The status of a symbol in `exchangeInfo` that takes no orders.
+    pub(crate) idle_status: &'static str,
 }
 
 /// Returns the events that lead to the newest versions of a group. It gets the version that the bot has seen

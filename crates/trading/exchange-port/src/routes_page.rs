@@ -36,7 +36,7 @@ fn row(Route(method, path, socket_method, handling, parameters): &Route) -> Stri
     let code = |text: &str| if text.is_empty() { String::new() } else { format!("`{text}`") };
     let parameters = match handling {
         Handling::Public => "forwarded".into(),
-        Handling::Rules => "forwarded; the answer has the desk's stricter rules".into(),
+        Handling::Rules => "forwarded; the answer has the desk's symbols and stricter rules".into(),
         _ => {
             let names = parameters.iter().copied().flatten().filter(|name| !name.is_empty());
             Vec::from_iter(names.map(|name| code(name))).join(", ")

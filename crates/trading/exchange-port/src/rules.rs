@@ -4,8 +4,11 @@
 //! A bot rounds prices and quantities by this answer. Its order must pass the desk and then the exchange, so
 //! the answer has the stricter of each rule. It never loosens one, and an answer that needs no change is
 //! passed on as it is.
+//!
+//! A bot with a dynamic pair list chooses among the symbols that are listed as trading. So only the *offered*
+//! ones keep that status.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 
 use bytes::Bytes;
@@ -16,17 +19,23 @@ use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
 use tenure_client::v1::Instrument;
 use tokio::task::spawn_blocking;
+use tokio::time::timeout;
 use venue::RawAnswer;
 use venue::limits::DOWNLOAD_BYTES_MAX;
 
 use crate::Port;
+use crate::cluster::Deadline;
 use crate::desk::Desk;
 use crate::dialect::Dialect;
+use crate::limits::DESK_WAIT;
 use crate::order::decimal;
 use crate::refusal::Refusal;
 
 /// The digits after the point in a filter that the port adds, as Binance Spot writes them.
 const DIGITS: usize = 8;
+
+/// The asset in which Binance takes fees if the account's owner has chosen so.
+const FEE_ASSET: &str = "BNB";
 
 impl Port {
     /// Forwards a request for `exchangeInfo`, and puts the desk's rules into the answer.
@@ -36,27 +45,55 @@ impl Port {
         parameters: impl Iterator<Item = (&'a str, &'a str)>,
         accepts_gzip: bool,
     ) -> Result<RawAnswer, Refusal> {
-        let (answer, desk) =
-            tokio::join!(self.exchange.read(path, parameters, accepts_gzip), self.current_desk());
+        let read = self.exchange.read(path, parameters, accepts_gzip);
+        let (answer, desk, in_use) = tokio::join!(read, self.current_desk(), self.symbols_in_use());
         let answer = answer?;
+        let offered = offered_symbols(&desk, in_use);
 
         // The rules of all symbols take many megabytes, and this thread also serves the bot's orders.
         let original = answer.clone();
         let dialect = self.dialect;
-        Ok(match spawn_blocking(move || tightened_body(&original, &desk, dialect)).await {
+        Ok(match spawn_blocking(move || tightened_body(&original, &desk, &offered, dialect)).await {
             Ok(Some(body)) => RawAnswer { body, is_gzip: false, ..answer },
             // Nothing needs a change, or the task has panicked. The exchange's own rules are then passed on.
             Ok(None) | Err(_) => answer,
         })
     }
+
+    /// Returns the symbols in which the strategy has an open order or a position. Market data needs no quorum,
+    /// so without an answer only the orders count.
+    async fn symbols_in_use(&self) -> BTreeSet<String> {
+        let mut symbols = BTreeSet::from_iter(self.view.unclosed().iter().map(|it| it.terms.symbol.clone()));
+        if let Ok(Ok(positions)) = timeout(DESK_WAIT, self.own_positions(Deadline::from_now())).await {
+            let open = positions.into_iter().filter(|position| !decimal(&position.quantity).is_zero());
+            symbols.extend(open.map(|position| position.symbol));
+        }
+        symbols
+    }
+}
+
+/// Returns the symbols that a bot needs: those that its strategy may trade or still uses, and those that price
+/// their fees.
+fn offered_symbols(desk: &Desk, mut in_use: BTreeSet<String>) -> BTreeSet<String> {
+    in_use.extend(desk.symbols.iter().cloned());
+    let instruments = in_use.iter().filter_map(|symbol| desk.rules.get(symbol));
+    let of_fees = BTreeSet::from_iter(instruments.map(|it| format!("{FEE_ASSET}{}", it.quote)));
+    &in_use | &of_fees
 }
 
 /// Returns the JSON of an answer with the desk's rules; `None` if they change nothing, or if the answer lists
 /// no symbols.
-fn tightened_body(answer: &RawAnswer, desk: &Desk, dialect: &Dialect) -> Option<Bytes> {
+fn tightened_body(
+    answer: &RawAnswer,
+    desk: &Desk,
+    offered: &BTreeSet<String>,
+    dialect: &Dialect,
+) -> Option<Bytes> {
     #[derive(Deserialize)]
     struct Named {
         symbol: String,
+        #[serde(default)]
+        status: String,
     }
 
     // Only the desk's symbols are parsed in full.
@@ -66,7 +103,12 @@ fn tightened_body(answer: &RawAnswer, desk: &Desk, dialect: &Dialect) -> Option<
 
     let mut has_changed = false;
     for listed in &mut symbols {
-        let Named { symbol } = serde_json::from_str(listed.get()).ok()?;
+        let Named { symbol, status } = serde_json::from_str(listed.get()).ok()?;
+        if status == "TRADING" && !offered.contains(&symbol) {
+            *listed = with_status(listed, dialect.idle_status).ok()?;
+            has_changed = true;
+        }
+
         let Some(instrument) = desk.rules.get(&symbol) else { continue };
 
         let original: Value = serde_json::from_str(listed.get()).ok()?;
@@ -84,6 +126,14 @@ fn tightened_body(answer: &RawAnswer, desk: &Desk, dialect: &Dialect) -> Option<
     let symbols = to_raw_value(&symbols).ok()?;
     info.insert("symbols".into(), &symbols);
     serde_json::to_vec(&info).ok().map(Bytes::from)
+}
+
+/// Returns a symbol of the answer with another status.
+fn with_status(listed: &RawValue, status: &str) -> serde_json::Result<Box<RawValue>> {
+    let status = to_raw_value(status)?;
+    let mut fields: BTreeMap<String, &RawValue> = serde_json::from_str(listed.get())?;
+    fields.insert("status".into(), &status);
+    to_raw_value(&fields)
 }
 
 /// Decompresses a gzip body. One beyond the limit is cut off, and then fails to parse as JSON.
@@ -205,15 +255,39 @@ mod tests {
         Desk { rules: [("BTCUSDT".to_owned(), desk)].into(), ..Desk::default() }
     }
 
+    fn with_rules(answer: &RawAnswer, desk: &Desk, dialect: &Dialect) -> Option<Bytes> {
+        tightened_body(answer, desk, &BTreeSet::new(), dialect)
+    }
+
+    /// The strategy may trade BTCUSDT and LTCUSDT, of which the exchange has halted the second. It still has a
+    /// position in ETHUSDT.
+    #[test]
+    fn only_needed_symbols_are_trading() {
+        let symbols = ["BTCUSDT", "ETHUSDT", "BNBUSDT", "BNBBTC", "SOLUSDT", "LTCUSDT"].map(|symbol| {
+            json!({"symbol": symbol, "status": if symbol == "LTCUSDT" { "HALT" } else { "TRADING" }})
+        });
+        let answer = RawAnswer { body: json!({"symbols": symbols}).to_string().into(), ..answer() };
+        let may_trade = ["BTCUSDT", "LTCUSDT"].map(String::from).into();
+        let desk = Desk { symbols: may_trade, ..rules(|desk| desk.quote = "USDT".into()) };
+        let offered = offered_symbols(&desk, ["ETHUSDT".into()].into());
+
+        for (dialect, idle) in [(&spot::DIALECT, "BREAK"), (&usdm::DIALECT, "PENDING_TRADING")] {
+            let body = tightened_body(&answer, &desk, &offered, dialect).unwrap();
+            let info: Value = serde_json::from_slice(&body).unwrap();
+            let statuses = Vec::from_iter(info["symbols"].as_array().unwrap().iter().map(|it| &it["status"]));
+            assert_eq!(statuses, ["TRADING", "TRADING", "TRADING", idle, idle, "HALT"]);
+        }
+    }
+
     #[test]
     fn looser_desk_changes_nothing() {
-        assert_eq!(tightened_body(&answer(), &rules(|_| ()), &spot::DIALECT), None);
+        assert_eq!(with_rules(&answer(), &rules(|_| ()), &spot::DIALECT), None);
     }
 
     #[test]
     fn error_is_passed_on() {
         let refusal = RawAnswer { status: 400, body: r#"{"code": -1121}"#.into(), ..RawAnswer::default() };
-        assert_eq!(tightened_body(&refusal, &rules(|desk| desk.tick = "1".into()), &spot::DIALECT), None);
+        assert_eq!(with_rules(&refusal, &rules(|desk| desk.tick = "1".into()), &spot::DIALECT), None);
     }
 
     /// Futures have their own words for order types, and fewer digits. The tightened rules must keep both.
@@ -237,7 +311,7 @@ mod tests {
         });
 
         let info: Value =
-            serde_json::from_slice(&tightened_body(&answer, &rules, &usdm::DIALECT).unwrap()).unwrap();
+            serde_json::from_slice(&with_rules(&answer, &rules, &usdm::DIALECT).unwrap()).unwrap();
         let types = ["LIMIT", "STOP_MARKET", "TRAILING_STOP_MARKET"];
         let tightened = symbol(&types, &["GTC", "GTD"], ["0.50", "0.010", "0.010", "2", "20"]);
         assert_eq!(info["symbols"][0], tightened);
@@ -267,7 +341,7 @@ mod tests {
 
         for answer in [answer(), compressed] {
             let info: Value =
-                serde_json::from_slice(&tightened_body(&answer, &rules, &spot::DIALECT).unwrap()).unwrap();
+                serde_json::from_slice(&with_rules(&answer, &rules, &spot::DIALECT).unwrap()).unwrap();
             assert_eq!(info, json!({"timezone": "UTC", "symbols": [tightened, listed("ETHUSDT")]}));
         }
     }

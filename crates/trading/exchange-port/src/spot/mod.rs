@@ -60,4 +60,5 @@ pub(crate) static DIALECT: Dialect = Dialect {
     adapter: Adapter::BinanceSpot,
     public_weight_max: SPOT_PUBLIC_WEIGHT_MAX,
     tighten: rules::tighten,
+    idle_status: "BREAK",
 };

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use rust_decimal::Decimal;
 use serde_json::Value;
-use tenure_client::{Client, Error, v1};
+use tenure_client::{Error, v1};
 use tokio::time::sleep;
 
 use super::routes::ACCOUNT;
@@ -158,21 +158,12 @@ impl Port {
     }
 
     /// Reads the strategy's positions from the cluster, and returns its own coins.
-    async fn own_coins(&self, Deadline { retry_deadline, limit }: Deadline) -> Result<OwnCoins, Error> {
+    async fn own_coins(&self, deadline: Deadline) -> Result<OwnCoins, Error> {
         if self.last_desk().own_symbols.is_empty() {
             return Ok(OwnCoins(BTreeMap::new()));
         }
 
-        let request = &v1::PositionsRequest {
-            account: self.settings.account.clone(),
-            strategy: self.settings.strategy.clone(),
-            ..Default::default()
-        };
-        let read = |node| async move { Client::accounts(node).positions(request.clone()).await };
-
-        let mut positions = self.client.call_until(retry_deadline, limit, read).await?.positions;
-        // The reply can also have the rows of the whole account, which have no strategy.
-        positions.retain(|position| position.strategy() == request.strategy);
+        let positions = self.own_positions(deadline).await?;
         Ok(OwnCoins::from_positions(&self.last_desk(), &positions))
     }
 }

@@ -66,4 +66,5 @@ pub(crate) static DIALECT: Dialect = Dialect {
     adapter: Adapter::BinanceUsdm,
     public_weight_max: USDM_PUBLIC_WEIGHT_MAX,
     tighten: rules::tighten,
+    idle_status: "PENDING_TRADING",
 };
