@@ -87,12 +87,27 @@ impl Exchange {
         Ok(Self { name: name.unwrap_or(known_name).to_owned(), settings })
     }
 
-    /// Reads the rules of symbols, as `tenure desk symbols` does. It needs no key.
+    /// Reads the rules of these symbols.
     pub(super) async fn symbols(&self, names: BTreeSet<Symbol>) -> Result<Vec<v1::ListedSymbol>> {
-        if names.is_empty() {
-            return Ok(Vec::new());
-        }
+        if names.is_empty() { Ok(Vec::new()) } else { self.read_symbols(names).await }
+    }
 
+    /// Reads the rules of all symbols that trade against a quote asset.
+    pub(super) async fn symbols_against(&self, quote: &str) -> Result<Vec<v1::ListedSymbol>> {
+        let mut listed = self.read_symbols(BTreeSet::new()).await?;
+        listed.retain(|symbol| {
+            symbol.instrument.as_ref().is_some_and(|it| it.quote.eq_ignore_ascii_case(quote))
+        });
+
+        if listed.is_empty() {
+            let message = format!("--quote {quote:?}: no symbol trades against this asset at {}", self.name);
+            return Err(Failure::usage(message).into());
+        }
+        Ok(listed)
+    }
+
+    /// Reads rules as `tenure desk symbols` does: without names, those of all that trade. It needs no key.
+    async fn read_symbols(&self, names: BTreeSet<Symbol>) -> Result<Vec<v1::ListedSymbol>> {
         let venues = Venues::from([(self.name.clone(), self.settings.clone())]);
         // This is no node, so the inspector gets neither a node's name nor a replica.
         let inspector =

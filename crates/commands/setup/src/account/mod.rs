@@ -63,9 +63,12 @@ pub struct Account {
     /// new account.
     #[arg(long, value_name = "FILE")]
     key_file: Option<PathBuf>,
-    /// Symbols to add, separated by commas, such as BTCUSDT,ETHUSDT. Required for a new exchange.
+    /// Symbols to add, separated by commas, such as BTCUSDT,ETHUSDT. A new exchange needs this or --quote.
     #[arg(long, value_delimiter = ',')]
     symbols: Vec<String>,
+    /// Add every symbol that trades against this asset, such as USDT. Repeat the command to add new ones.
+    #[arg(long, value_name = "ASSET", conflicts_with_all = ["symbols", "ccxt"])]
+    quote: Option<String>,
     #[command(flatten)]
     futures: futures::Flags,
     /// Replace the key that the account has. The new one must belong to the same account at the exchange.
@@ -263,10 +266,15 @@ fn plan(options: &Account, exchange: &Exchange, key_holders: &[PathBuf]) -> Resu
     };
     let given = options.key_file.as_deref().map(|file| read_key(file, key_file::read)).transpose()?;
     let chosen = node_files::choose_key(name, given, options.replace_key, key_holders, &is_of_other_market)?;
-    let new_symbols = new_symbols(&options.symbols, &desk, venue)?;
+
+    let mut listed = match &options.quote {
+        Some(quote) => block_on(exchange.symbols_against(quote.trim()))?,
+        None => block_on(exchange.symbols(new_symbols(&options.symbols, &desk, venue)?))?,
+    };
+    let known = BTreeSet::from_iter(desk.symbols(venue).iter().map(|it| &it.symbol));
+    listed.retain(|symbol| symbol.instrument.as_ref().is_some_and(|it| !known.contains(&it.symbol)));
 
     let mut notes = Vec::new();
-    let listed = block_on(exchange.symbols(new_symbols))?;
     let mut symbols = Vec::new();
     for symbol in listed {
         let rules = symbol.instrument.unwrap_or_default();
@@ -338,7 +346,7 @@ fn new_symbols(given: &[String], desk: &DeskFile, venue: &str) -> Result<BTreeSe
 
     if known.is_empty() && symbols.is_empty() {
         return Err(Failure::usage(format!(
-            "the venue {venue} has no symbol yet; pass --symbols BTCUSDT,ETHUSDT"
+            "the venue {venue} has no symbol yet; pass --symbols BTCUSDT,ETHUSDT, or --quote USDT"
         )));
     }
     Ok(symbols)

@@ -51,6 +51,38 @@ fn printed_symbols_make_a_desk() {
     });
 }
 
+/// ETHUSDT begins to trade between the two runs.
+#[test]
+fn quote_asset_brings_all_its_symbols() {
+    suite::parallel(async {
+        let single = SingleNode::start().await?;
+        let trader = &single.trader;
+        let (folder, key_file) = (single.desk.directory.join("setup"), single.desk.directory.join("key"));
+        std::fs::write(&key_file, "mainHmacKey\nmainHmacSecret\n")?;
+        let add = |quote: &str| {
+            let (folder, key_file, exchange) =
+                (folder.display(), key_file.display(), single.desk.exchange.address());
+            format!(
+                "setup account {folder} main --desk-only --url http://{exchange} --venue sim --key-file {key_file} --quote {quote}"
+            )
+        };
+
+        let desk_file = folder.join("desk.toml");
+        for (status, count) in [("HALT", 1), ("TRADING", 2), ("TRADING", 2)] {
+            trader.control("/halt", &json!({"symbol": "ETHUSDT", "status": status})).await?;
+            trader.run(&add("usdt")).await?;
+            let text = std::fs::read_to_string(&desk_file)?;
+            let counts =
+                ["[venues.sim.symbols.", "[accounts.main.symbol_limits."].map(|it| text.matches(it).count());
+            ensure!(counts == [count; 2], "{text}");
+        }
+
+        let refused = trader.attempt(&add("USTD")).await?.expect(2, "USAGE")?;
+        ensure!(refused.stderr.contains("USTD"), "{refused:?}");
+        trader.run(&format!("desk apply {} --reason test", desk_file.display())).await.map(drop)
+    });
+}
+
 #[test]
 fn check_names_faults_of_exchange() {
     suite::parallel(async {
