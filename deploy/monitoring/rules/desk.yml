@@ -245,7 +245,7 @@ groups:
         expr: |
           max by (cluster, code) (
             tenure_problems{
-              code=~"order_store_full|standbys_missing|lease_in_other_database|lease_of_wrong_type|exit_refused|price_ignored|stop_too_large|trades_unassigned|coins_missing|position_stranded|day_ahead|mode_restricted|symbols_closed|loss_limit_reached|orders_restored|orders_abandoned|orders_failing|prices_missing|events_interrupted|comparison_failed|rows_unreadable|venue_kind_unknown|assets_differ|settings_differ|flatten_waiting|flatten_incomplete|countdown_failed|exchange_overloaded|income_unread|journal_differs|verification_behind|settings_unread"
+              code=~"order_store_full|standbys_missing|lease_in_other_database|lease_of_wrong_type|exit_refused|entries_refused|price_ignored|stop_too_large|trades_unassigned|coins_missing|position_stranded|day_ahead|mode_restricted|symbols_closed|loss_limit_reached|orders_restored|orders_abandoned|orders_failing|prices_missing|events_interrupted|comparison_failed|rows_unreadable|venue_kind_unknown|assets_differ|settings_differ|flatten_waiting|flatten_incomplete|countdown_failed|exchange_overloaded|income_unread|journal_differs|verification_behind|settings_unread"
             } unless on (cluster, instance) instance:tenure_cut_off
           ) > 0
         for: 2m

@@ -101,7 +101,7 @@ mod types;
 mod watch;
 mod write;
 
-pub use activity::{AccountCounts, ActivityCounts};
+pub use activity::{AccountCounts, ActivityCounts, RefusalSeries, Refusals};
 pub use admin::restoring::{Restoration, Restored};
 pub use admin::upgrade::{Build, Upgrade};
 pub use admin::{Beginning, Change};

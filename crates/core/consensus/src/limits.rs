@@ -265,6 +265,12 @@ pub const WALL_CLOCK_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// it in 83 minutes.
 pub const WALL_CLOCK_DRIFT_MS_MAX: u64 = 250;
 
+/// Pause that ends a series of refused orders. A bot on candles of five minutes tries again within it.
+pub const REFUSAL_PAUSE_MS_MAX: u64 = 15 * 60_000;
+
+/// Such series that a leader follows at a time.
+pub const REFUSAL_SERIES_MAX: usize = 256;
+
 /// Entries, and time of activity, between two checkpoints.
 pub const CHECKPOINT_ENTRIES: u64 = 10_000;
 pub const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(10);

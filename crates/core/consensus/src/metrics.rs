@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 
-use crate::activity::ActivityCounts;
+use crate::activity::{ActivityCounts, Refusals};
 
 /// A number that only grows.
 #[derive(Debug, Default)]
@@ -40,6 +40,7 @@ impl Gauge {
 #[derive(Debug, Default)]
 pub struct Metrics {
     pub activity: Mutex<ActivityCounts>,
+    pub refusals: Mutex<Refusals>,
     /// Monotonic time of the last successful quorum round, in nanoseconds; 0 before the first.
     pub quorum_proven_ns: Gauge,
     /// Commands that entered here and got an outcome.

@@ -122,6 +122,7 @@ codes! {
     VerificationBehind => "verification_behind",
     SettingsUnread => "settings_unread",
     ExitRefused => "exit_refused",
+    EntriesRefused => "entries_refused",
     PriceIgnored => "price_ignored",
     StopCanceled => "stop_canceled",
     TradesUnassigned => "trades_unassigned",

@@ -154,6 +154,10 @@ pub(crate) const AVAILABILITY_QUORUM_WAIT: Duration = Duration::from_secs(2);
 /// further line counts the others: one change of a large desk can concern thousands of positions.
 pub const RISK_NOTES_PER_CODE_MAX: usize = 20;
 
+/// Refused entries into a position are a problem from this number on, if they span this time.
+pub const REFUSALS_MIN: u64 = 3;
+pub const REFUSALS_SPAN_MS_MIN: u64 = 30_000;
+
 /// Maximum number of rows that the overview or a sample reads under one lock of the state.
 pub const ROWS_PER_LOCK_MAX: usize = 64;
 

@@ -176,6 +176,7 @@ fn rule(name: &str) -> Option<(&str, Duration)> {
         | Code::LiquidationNear
         | Code::StopFailed
         | Code::ExitRefused
+        | Code::EntriesRefused
         | Code::TradesUnassigned
         | Code::BotMissing
         | Code::BotCrashLoop

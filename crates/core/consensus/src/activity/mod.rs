@@ -6,6 +6,7 @@
 
 mod counters;
 mod lines;
+mod refusals;
 mod traces;
 
 use domain::Activity;
@@ -13,6 +14,7 @@ use domain::orders::Status;
 use observe::Trace;
 
 pub use counters::{AccountCounts, ActivityCounts};
+pub use refusals::{RefusalSeries, Refusals};
 pub(crate) use traces::Traces;
 
 use crate::shared::Shared;
@@ -43,5 +45,8 @@ pub(crate) fn report(shared: &Shared, request: Option<Trace>, activities: &[Acti
 
         lines::write(activity, trace);
         shared.metrics.activity.lock().count(activity, &shared.state.read().trading().configuration);
+
+        let now = shared.state.read().now();
+        shared.metrics.refusals.lock().note(activity, now);
     }
 }

@@ -114,7 +114,7 @@ impl Cluster {
             exchange_clocks: exchange_clocks.into_iter().map(clock).collect(),
             key_faults: key_faults.into_iter().map(key_fault).collect(),
             ways,
-            notes,
+            notes: [notes, risk::refused_entries::notes(&self.replica)].concat(),
             node_notes,
             risk_notes,
             upgrade_effects,

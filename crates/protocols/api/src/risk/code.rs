@@ -7,6 +7,7 @@
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RiskCode {
     ExitRefused,
+    EntriesRefused,
     PriceIgnored,
     StopCanceled,
     TradesUnassigned,
@@ -23,8 +24,9 @@ pub enum RiskCode {
 
 impl RiskCode {
     /// All codes of problems. The other one is a note, which no health check reports.
-    pub const PROBLEMS: [Self; 12] = [
+    pub const PROBLEMS: [Self; 13] = [
         Self::ExitRefused,
+        Self::EntriesRefused,
         Self::PriceIgnored,
         Self::StopCanceled,
         Self::TradesUnassigned,
@@ -41,6 +43,7 @@ impl RiskCode {
     pub fn as_str(self) -> &'static str {
         match self {
             Self::ExitRefused => "exit_refused",
+            Self::EntriesRefused => "entries_refused",
             Self::PriceIgnored => "price_ignored",
             Self::StopCanceled => "stop_canceled",
             Self::TradesUnassigned => "trades_unassigned",

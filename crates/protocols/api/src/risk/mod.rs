@@ -22,6 +22,7 @@ use crate::limits::RISK_NOTES_PER_CODE_MAX;
 pub(crate) mod cancels;
 mod code;
 pub(crate) mod outside;
+pub(crate) mod refused_entries;
 mod shorts;
 pub(crate) mod stops;
 mod upgrade;

@@ -23,6 +23,7 @@ mod order_options;
 mod orders;
 mod overview;
 mod refusals;
+mod refused_entries;
 mod reports;
 mod request_ids;
 mod resolve;

@@ -70,6 +70,7 @@ pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
         | Code::OrdersRestored
         | Code::OrdersAbandoned
         | Code::ExitRefused
+        | Code::EntriesRefused
         | Code::PriceIgnored
         | Code::StopCanceled
         | Code::TradesUnassigned

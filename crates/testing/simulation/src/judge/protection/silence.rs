@@ -16,7 +16,8 @@ const OF_LOST_STOP: [&str; 3] = ["stop_lost", "stop_failed", "stop_canceled"];
 pub(super) const NO_EVENTS: [&str; 1] = ["events_interrupted"];
 
 /// Problems that say nothing about an exit, which must pass in spite of them.
-const UNRELATED_TO_EXITS: [&str; 10] = [
+const UNRELATED_TO_EXITS: [&str; 11] = [
+    "entries_refused",
     "standbys_missing",
     "bot_missing",
     "bot_crash_loop",
