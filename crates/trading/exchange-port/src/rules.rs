@@ -60,8 +60,8 @@ impl Port {
         })
     }
 
-    /// Returns the symbols in which the strategy has an open order or a position. Market data needs no quorum,
-    /// so without an answer only the orders count.
+    /// Returns the symbols in which the strategy has an open order or a position. Market data needs no
+    /// quorum, so without an answer only the orders count.
     async fn symbols_in_use(&self) -> BTreeSet<String> {
         let mut symbols = BTreeSet::from_iter(self.view.unclosed().iter().map(|it| it.terms.symbol.clone()));
         if let Ok(Ok(positions)) = timeout(DESK_WAIT, self.own_positions(Deadline::from_now())).await {
@@ -72,8 +72,8 @@ impl Port {
     }
 }
 
-/// Returns the symbols that a bot needs: those that its strategy may trade or still uses, and those that price
-/// their fees.
+/// Returns the symbols that a bot needs: those that its strategy may trade or still uses, and those that
+/// price their fees.
 fn offered_symbols(desk: &Desk, mut in_use: BTreeSet<String>) -> BTreeSet<String> {
     in_use.extend(desk.symbols.iter().cloned());
     let instruments = in_use.iter().filter_map(|symbol| desk.rules.get(symbol));
@@ -259,8 +259,8 @@ mod tests {
         tightened_body(answer, desk, &BTreeSet::new(), dialect)
     }
 
-    /// The strategy may trade BTCUSDT and LTCUSDT, of which the exchange has halted the second. It still has a
-    /// position in ETHUSDT.
+    /// The strategy may trade BTCUSDT and LTCUSDT, of which the exchange has halted the second. It still has
+    /// a position in ETHUSDT.
     #[test]
     fn only_needed_symbols_are_trading() {
         let symbols = ["BTCUSDT", "ETHUSDT", "BNBUSDT", "BNBBTC", "SOLUSDT", "LTCUSDT"].map(|symbol| {

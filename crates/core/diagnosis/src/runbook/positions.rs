@@ -71,9 +71,11 @@ pub(super) const RUNBOOKS: &[Runbook] = &[
     Runbook {
         code: "entries_refused",
         severity: "warning",
-        meaning: "A limit has refused a bot's entries for 30 s or more, so the bot does not trade that symbol.",
+        meaning: "A limit has refused a bot's entries for 30 s or more, so the bot does not trade that \
+                  symbol.",
         steps: &[
-            "Lower the bot's stake, or raise the limit that the problem names in the desk file, and apply it.",
+            "Lower the bot's stake, or raise the limit that the problem names in the desk file, and \
+             apply it.",
             "The problem ends with the next entry that passes, or within 15 minutes after the last refusal.",
         ],
         manual: "desk.md#limits",

@@ -63,7 +63,8 @@ fn quote_asset_brings_all_its_symbols() {
             let (folder, key_file, exchange) =
                 (folder.display(), key_file.display(), single.desk.exchange.address());
             format!(
-                "setup account {folder} main --desk-only --url http://{exchange} --venue sim --key-file {key_file} --quote {quote}"
+                "setup account {folder} main --desk-only --url http://{exchange} --venue sim \
+                 --key-file {key_file} --quote {quote}"
             )
         };
 
