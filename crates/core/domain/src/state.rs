@@ -172,19 +172,26 @@ impl State {
 
         self.clock.advance(at.term, time);
 
-        let mut ttl_ms = 0;
+        let mut silent_ms = 0;
         while let Some(key) = self.keys.due(self.clock.now) {
             if self.keys.reserved().is_desk_lease(&key) {
-                ttl_ms = ttl_ms.max(self.keys.get(&key).and_then(|entry| entry.ttl_ms).unwrap_or(0));
+                silent_ms = silent_ms.max(self.ms_since_renewal(&key).unwrap_or(0));
             }
             self.clock.next_serial();
             self.keys.expire_key(self.clock.serial, &key);
             self.note_expiry(key);
         }
-        self.follow_leases(at, GrantEnd::Expiry, ttl_ms);
+        self.follow_leases(at, GrantEnd::Expiry, silent_ms);
 
         self.outcomes.remove_expired(self.clock.now);
         desk::apply::advance(&mut self.desk_mut(at));
+    }
+
+    /// Returns the time since the last renewal of a lease that is due. Without a quorum no entry ends it, so
+    /// that can be far more than its TTL.
+    fn ms_since_renewal(&self, lease: &Key) -> Option<u64> {
+        let entry = self.keys.get(lease)?;
+        Some(self.clock.now.remaining_ms(entry.expires_at?).saturating_add(entry.ttl_ms?))
     }
 
     /// Notes the expiry of a key if it is the lease of a strategy. Other keys expire all the time.

@@ -300,6 +300,7 @@ scripts! { Script, "tests/desk_log",
     stand_in_follows_first_stop
     stand_in_follows_late_obstacle
     stand_in_follows_long_lease
+    stand_in_follows_lost_quorum
     stand_in_follows_moved_position
     stand_in_follows_new_owner
     stand_in_follows_overtaking_stop

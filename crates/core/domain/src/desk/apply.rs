@@ -193,12 +193,12 @@ pub(crate) fn advance(desk: &mut DeskMut<'_>) {
 }
 
 /// Follows the leases that have another holder, or none. `end` is the way in which the last command frees
-/// a lease. `ttl_ms` is the longest TTL of those that have expired.
-pub(crate) fn follow_leases(desk: &mut DeskMut<'_>, changed: &BTreeSet<Key>, end: GrantEnd, ttl_ms: u64) {
+/// a lease. `silent_ms` is the longest time since the renewal of one that has expired.
+pub(crate) fn follow_leases(desk: &mut DeskMut<'_>, changed: &BTreeSet<Key>, end: GrantEnd, silent_ms: u64) {
     bots::update_lease_timers(desk, end);
     protection::on(desk, Event::BotsEnded(changed));
     if end != GrantEnd::Ordinary {
-        protection::on(desk, Event::BotsFailed { leases: changed, silent_ms: ttl_ms });
+        protection::on(desk, Event::BotsFailed { leases: changed, silent_ms });
     }
 }
 

@@ -38,9 +38,9 @@ impl State {
 // Changes that concern several parts.
 impl State {
     /// Passes on the changes of the named leases, which any command on keys can grant or free. `end` is the
-    /// way in which the last command frees one. `ttl_ms` is the longest TTL of the desk's leases that have
-    /// expired.
-    pub(super) fn follow_leases(&mut self, at: Position, end: GrantEnd, ttl_ms: u64) {
+    /// way in which the last command frees one. `silent_ms` is the longest time since the renewal of a desk's
+    /// lease that has expired.
+    pub(super) fn follow_leases(&mut self, at: Position, end: GrantEnd, silent_ms: u64) {
         let mut changed = self.keys.take_changed_reserved();
         if changed.is_empty() {
             return;
@@ -55,7 +55,7 @@ impl State {
 
         changed.retain(|key| self.keys.reserved().is_desk_lease(key));
         if !changed.is_empty() {
-            desk::apply::follow_leases(&mut self.desk_mut(at), &changed, end, ttl_ms);
+            desk::apply::follow_leases(&mut self.desk_mut(at), &changed, end, silent_ms);
             self.recorder().follow_bot_gaps(end);
         }
     }
