@@ -169,7 +169,7 @@ class Spot(unittest.TestCase):
                     coins = f"--by {position[source]} --from {source.replace('_', '-')}"
             self.desk.run(f"position adjust {names} --symbol {SYMBOL} {coins} --reason trial --yes")
 
-        eventually(lambda: len(self.desk.run(f"order adopt {names} --dry-run")) == 1)
+        eventually(lambda: [order["status"] for order in self.desk.run(f"order adopt {names} --dry-run")].count("OPEN") == 1)
         self.desk.run(f"order adopt {names} --reason trial --yes")
 
     def manage_to_the_end(self, scenario: str, predecessor: trailing.TrailingBot, inherited: list[Stop]) -> None:

@@ -3,7 +3,7 @@
 import unittest
 
 from desk import Port, eventually
-from secured_desk import HOSTS, SYMBOL, SecuredDesk
+from secured_desk import ACCOUNT, HOSTS, SYMBOL, SecuredDesk
 
 BUY = {"symbol": SYMBOL, "side": "BUY", "type": "MARKET", "quantity": "0.001"}
 SPOT_STOP = {"type": "STOP_LOSS", "quantity": "0.00099", "stopPrice": "59000"}
@@ -49,6 +49,15 @@ class Purchase(Restored):
 
         trades = port.ok("GET myTrades", {"symbol": SYMBOL})
         self.assertEqual([float(trade["qty"]) for trade in trades if trade["orderId"] == self.lost["orderId"]], [0.001])
+
+    def test_adoption_lists_it_among_the_orders(self):
+        """Freqtrade repairs its trades from that list."""
+        port = self.restore()
+        adopt = f"order adopt --account {ACCOUNT} --strategy {self.desk.strategy} --reason test --yes"
+        eventually(lambda: len(self.desk.run(adopt)) == 1)
+
+        orders = port.ok("GET allOrders", {"symbol": SYMBOL})
+        self.assertEqual([order["status"] for order in orders if order["orderId"] == self.lost["orderId"]], ["FILLED"])
 
 
 class Spot(Restored):

@@ -114,7 +114,11 @@ pub(super) fn preview(
 
 /// Returns a strategy besides `to` that can have made restored trades: it may trade their symbol, and has had
 /// a position in it, or a bot of its own. That bot's first trade can be newer than the backup.
-fn other_trader<'a>(state: &'a State, source: &PositionKey, to: &StrategyId) -> Option<&'a StrategyId> {
+pub(crate) fn other_trader<'a>(
+    state: &'a State,
+    source: &PositionKey,
+    to: &StrategyId,
+) -> Option<&'a StrategyId> {
     let configuration = &state.trading().configuration;
     let traded = BTreeSet::from_iter(state.trading().position_keys());
     let has_traded = |id: &StrategyId| traded.contains(&source.held_by(Holder::Strategy(id.clone())));

@@ -30,7 +30,7 @@ use crate::refusal::{Reason, from_read, unknown_name};
 use crate::risk::named;
 use crate::write_id::WriteId;
 
-mod assignment;
+pub(crate) mod assignment;
 mod balance;
 mod figures;
 pub(crate) mod finding;

@@ -3,16 +3,18 @@
 //! Only a dry run selects orders. The command itself names them, so that it adopts what the operator has
 //! seen.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use domain::desk::adoption::{self, AdoptionObstacle, LeftOut};
 use domain::limits::ADOPTED_ORDERS_MAX;
 use domain::orders::OrderId;
 use domain::orders::command::{Adoption, OrderAction};
+use domain::trading::Market;
 use domain::{Answer, Audit, Serial, State, Symbol};
 use tonic::Status;
 use wire::v1;
 
+use crate::account::assignment::other_trader;
 use crate::call::{header, propose, reused_request_id};
 use crate::faults::RequestErrors;
 use crate::order::view::View;
@@ -109,7 +111,9 @@ fn dry_run(
     let state = view.state;
     let selects = adoption.orders.is_empty();
     let LeftOut { beyond_limit, doubtful } = if selects {
-        adoption::select_for_adoption(state.desk(), &mut adoption, symbol)
+        let mut left_out = adoption::select_for_adoption(state.desk(), &mut adoption, symbol);
+        left_out.beyond_limit += select_restored_trades(state, &mut adoption, symbol);
+        left_out
     } else {
         LeftOut::default()
     };
@@ -150,6 +154,41 @@ fn dry_run(
         forecast.warnings.push(warning);
     }
     Ok(v1::AdoptResponse { header: None, orders: orders_of(view, &adoption), warnings: forecast.warnings })
+}
+
+/// Adds the closed Spot orders with fills that a restore has lost, unless another bot may have placed them. A
+/// bot repairs its trades from the list of its orders. Returns the number of those that find no room.
+fn select_restored_trades(state: &State, adoption: &mut Adoption, symbol: Option<&Symbol>) -> usize {
+    let restored = state.orders().iter().rev().filter(|order| {
+        order.is_restored()
+            && order.market == Market::Spot
+            && order.end_at_venue().is_some()
+            && order.filled_quantity().is_positive()
+            && *order.account() == adoption.account
+            && symbol.is_none_or(|symbol| symbol == order.symbol())
+    });
+
+    let mut is_only_trader = BTreeMap::new();
+    let mut beyond_limit = 0;
+    for order in Vec::from_iter(restored) {
+        let is_own = is_only_trader
+            .entry(order.symbol())
+            .or_insert_with(|| other_trader(state, &order.position_key(), &adoption.strategy).is_none());
+
+        let legs = state.orders().legs_of(order).map(|leg| leg.id).chain([order.id]);
+        let Adoption { account, strategy, .. } = &*adoption;
+        let alone = Adoption { account: account.clone(), strategy: strategy.clone(), orders: legs.collect() };
+        if !*is_own || adoption::obstacle_to_adoption(state.desk(), &alone).is_some() {
+            continue;
+        }
+
+        if adoption.orders.len() + alone.orders.len() > ADOPTED_ORDERS_MAX {
+            beyond_limit += 1;
+        } else {
+            adoption.orders.extend(alone.orders);
+        }
+    }
+    beyond_limit
 }
 
 fn orders_of(view: View<'_>, adoption: &Adoption) -> Vec<v1::Order> {
