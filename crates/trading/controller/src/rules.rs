@@ -77,8 +77,7 @@ fn has_halted_position(state: &State, exchange: &SharedExchange) -> bool {
 pub(crate) async fn read_rules(exchange: &SharedExchange, venue: &Venue) -> Result<(), ReadError> {
     let symbols: BTreeSet<Symbol> = venue.symbols.keys().cloned().collect();
     let mut listed = exchange.adapter.symbol_rules(&symbols).await?;
-    exchange
-        .rules
-        .send_replace(symbols.iter().map(|symbol| (symbol.clone(), listed.remove(symbol))).collect());
+    let rules = symbols.iter().map(|symbol| (symbol.clone(), listed.remove(symbol))).collect();
+    exchange.rules.send_replace(rules);
     Ok(())
 }

@@ -56,10 +56,8 @@ impl Refusals {
             self.0.retain(|_, series| series.goes_on(now));
         }
         if self.0.len() < REFUSAL_SERIES_MAX {
-            self.0.insert(
-                key,
-                RefusalSeries { intent: intent.clone(), reason, limit, first_at, last_at: now, count },
-            );
+            let intent = intent.clone();
+            self.0.insert(key, RefusalSeries { intent, reason, limit, first_at, last_at: now, count });
         }
     }
 }

@@ -93,11 +93,8 @@ impl Reconciler<'_> {
 
                     // A finding comes from an earlier statement, and the present one can differ from it.
                     let amount = finding.as_ref().map_or(Total::ZERO, |finding| finding.difference.amount());
-                    if !statement
-                        .position_differences(&name, logged.quantity, &flows)
-                        .possible
-                        .contains(&amount)
-                    {
+                    let now = statement.position_differences(&name, logged.quantity, &flows);
+                    if !now.possible.contains(&amount) {
                         let raised = Mismatch::new(statement, Arc::new([symbol].into()), None);
                         mismatches.positions.insert(name.clone(), raised);
                     }
