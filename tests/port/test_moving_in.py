@@ -98,7 +98,7 @@ class Spot(unittest.TestCase):
         self.desk.install()
         bot.holder.stop()
 
-        self.adopt(bot)
+        self.adopt(bot, ["OPEN"])
         self.manage_to_the_end("moved in", bot, inherited)
 
     def test_restore_from_older_backup(self) -> None:
@@ -113,7 +113,7 @@ class Spot(unittest.TestCase):
         self.desk.retry("backup restore backups --reason trial --yes")
         self.desk.wait_until_reconciled()
 
-        self.adopt(bot)
+        self.adopt(bot, ["FILLED", "OPEN"] if self.product == "spot" else ["OPEN"])
         self.desk.run("kill-switch engage --cancel --keep-stops --reason trial --yes")
         self.desk.run("kill-switch release --reason trial")
         self.manage_to_the_end("restored", bot, inherited)
@@ -157,8 +157,8 @@ class Spot(unittest.TestCase):
         # The first stop can be below the limit of the entry instead of the market, so the old trigger does not say how far it will move.
         eventually(lambda: self.market.stops()[-1].trigger > max(old.trigger, halfway * STOP_RATIO))
 
-    def adopt(self, bot: trailing.TrailingBot) -> None:
-        """Gives the strategy the stop, and on Spot the coins. On futures the position belongs to the owner of its symbol already."""
+    def adopt(self, bot: trailing.TrailingBot, statuses: list[str]) -> None:
+        """Gives the strategy orders with these statuses, and on Spot the coins. On futures the position belongs to the owner of its symbol already."""
         names = f"--account {ACCOUNT} --strategy {self.desk.strategy}"
         if self.product == "spot":
             positions = self.desk.run(f"position list --account {ACCOUNT}")
@@ -169,7 +169,7 @@ class Spot(unittest.TestCase):
                     coins = f"--by {position[source]} --from {source.replace('_', '-')}"
             self.desk.run(f"position adjust {names} --symbol {SYMBOL} {coins} --reason trial --yes")
 
-        eventually(lambda: [order["status"] for order in self.desk.run(f"order adopt {names} --dry-run")].count("OPEN") == 1)
+        eventually(lambda: sorted(order["status"] for order in self.desk.run(f"order adopt {names} --dry-run")) == statuses)
         self.desk.run(f"order adopt {names} --reason trial --yes")
 
     def manage_to_the_end(self, scenario: str, predecessor: trailing.TrailingBot, inherited: list[Stop]) -> None:
