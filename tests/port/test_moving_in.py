@@ -158,7 +158,7 @@ class Spot(unittest.TestCase):
         eventually(lambda: self.market.stops()[-1].trigger > max(old.trigger, halfway * STOP_RATIO))
 
     def adopt(self, bot: trailing.TrailingBot, statuses: list[str]) -> None:
-        """Gives the strategy orders with these statuses, and on Spot the coins. On futures the position belongs to the owner of its symbol already."""
+        """Gives the strategy orders with these statuses, and on Spot the coins. On futures the owner of the symbol has the position."""
         names = f"--account {ACCOUNT} --strategy {self.desk.strategy}"
         if self.product == "spot":
             positions = self.desk.run(f"position list --account {ACCOUNT}")
