@@ -156,7 +156,7 @@ groups:
               code!~"backup_stale|drill_overdue|drill_failed|election_vacant|election_endless",
               code!~"order_store_full|standbys_missing|lease_in_other_database|lease_of_wrong_type|exchange_down|kill_switch_engaged|breaker_open|account_closed|orders_unresolved|balance_differs",
               code!~"exit_refused|entries_refused|price_ignored|stop_canceled|stop_too_large|trades_unassigned|coins_missing|position_stranded|day_ahead",
-              code!~"liquidation_near|position_liquidated|position_differs|stop_failed|stop_lost|settings_differ|flatten_waiting|flatten_incomplete|countdown_failed|exchange_overloaded|income_unread|journal_differs|verification_behind|settings_unread",
+              code!~"liquidation_near|position_liquidated|position_differs|stop_failed|stop_lost|stop_missing|view_differs|settings_differ|flatten_waiting|flatten_incomplete|countdown_failed|exchange_overloaded|income_unread|journal_differs|verification_behind|settings_unread",
               code!~"bot_missing|bot_crash_loop|bot_cut_off|orders_unclaimed|state_unsaved",
               code!~"mode_restricted|symbols_closed|loss_limit_reached|orders_restored|orders_abandoned|orders_failing|prices_missing|events_interrupted|comparison_failed|rows_unreadable|venue_kind_unknown|assets_differ"
             } unless on (cluster, instance) instance:tenure_cut_off

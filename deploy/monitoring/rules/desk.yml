@@ -163,9 +163,9 @@ groups:
       ## Meaning: A position has lost its stop.
       ## Impact: Nothing limits the loss of the position.
       ## Diagnosis: `tenure status` names the position, the stop and the cause.
-      ## Remedy: Follow docs/problems.md#stop_lost, docs/problems.md#stop_failed or docs/problems.md#stop_canceled.
+      ## Remedy: Follow docs/problems.md#stop_lost, or the section of the code in the alert.
       - alert: TenureStopFailed
-        expr: max by (cluster, code) (tenure_problems{code=~"stop_failed|stop_lost|stop_canceled"} unless on (cluster, instance) instance:tenure_cut_off) > 0
+        expr: max by (cluster, code) (tenure_problems{code=~"stop_failed|stop_lost|stop_canceled|stop_missing|view_differs"} unless on (cluster, instance) instance:tenure_cut_off) > 0
         labels: { severity: critical, team: desk }
         annotations:
           summary: "A position has lost its stop: {{ $labels.code }}."

@@ -63,6 +63,7 @@ class Strategy(BaseStrategy[Order]):
     get_order = blocking(BaseStrategy[Order]._get_order)
     open_orders = blocking(BaseStrategy[Order]._open_orders)
     position = blocking(BaseStrategy[Order]._position)
+    set_view = blocking(BaseStrategy[Order]._set_view)
     entry_price = blocking(BaseStrategy[Order]._entry_price)
 
     @property

@@ -24,10 +24,11 @@ from tenure._values import (
     OrderValue,
     Position,
     PositionSide,
+    PositionView,
     Side,
     amount_text,
 )
-from tenure.v1 import account_pb2, config_pb2, order_pb2
+from tenure.v1 import account_pb2, config_pb2, lease_pb2, order_pb2
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -310,6 +311,15 @@ class BaseStrategy(Generic[OrderT]):
         if any((position.position_side == "BOTH") != (side == POSITION_SIDES.number("BOTH")) and position.quantity for position in own):
             raise ValueError(f"account {self.account} has no position side {position_side}; its position in {symbol} is {own[0].position_side}")
         return Position._of(account_pb2.Position(account=self.account, strategy=self.name, symbol=symbol, position_side=side))
+
+    def _set_view(self, positions: Iterable[PositionView]) -> Plan[None]:
+        """States all open positions as the bot knows them. Call it at each start, and after each change.
+
+        The cluster keeps a safety stop beyond each `close_price`, and reports a quantity that differs for 30 s.
+        """
+        view = lease_pb2.BotView(strategy=self.name, account=self.account, positions=[position._message() for position in positions])
+        request = lease_pb2.WriteStateRequest(name=self._origin.lease, token=self._origin.token, view=view)
+        yield from self._call_under_lease("LeaseService.WriteState", request)
 
     def _entry_price(self, symbol: str, position_side: PositionSide = "BOTH") -> Plan[Decimal | None]:
         """Returns the average price at which the position was opened, before fees.

@@ -171,6 +171,7 @@ class Position:
     In hedge mode LONG and SHORT are two positions. Only futures have `funding`, and only their open positions a `margin`.
 
     `covered_quantity` is the part that confirmed stop-loss orders would close, and `stop_price` the nearest of their triggers.
+    `covered_by` says whose they are: "bot", "stand-in", "safety" or "outside".
     """
 
     account: str
@@ -188,6 +189,7 @@ class Position:
     margin: PositionMargin | None = None
     covered_quantity: Decimal | None = None
     stop_price: Decimal | None = None
+    covered_by: tuple[str, ...] = ()
 
     @classmethod
     def _of(cls, position: account_pb2.Position) -> "Position":
@@ -207,6 +209,33 @@ class Position:
             margin=PositionMargin._of(position.margin) if position.HasField("margin") else None,
             covered_quantity=_decimal(position.covered_quantity),
             stop_price=_decimal(position.stop_price),
+            covered_by=tuple(position.covered_by),
+        )
+
+
+@dataclass(frozen=True)
+class PositionView:
+    """A position as its bot knows it, for `Strategy.set_view`.
+
+    `quantity` is below zero if it is short. `close_price` is the price at which the bot will close it at a loss; without one it gets
+    no safety stop. `open_buy` and `open_sell` are the bot's open orders, whose fills `quantity` lacks.
+    """
+
+    symbol: str
+    quantity: Amount
+    close_price: Amount | None = None
+    open_buy: Amount = 0
+    open_sell: Amount = 0
+    position_side: PositionSide = "BOTH"
+
+    def _message(self) -> lease_pb2.PositionView:
+        return lease_pb2.PositionView(
+            symbol=self.symbol,
+            position_side=POSITION_SIDES.number(self.position_side),
+            quantity=amount_text("quantity", self.quantity) or "",
+            open_buy=amount_text("open_buy", self.open_buy) or "",
+            open_sell=amount_text("open_sell", self.open_sell) or "",
+            close_price=amount_text("close_price", self.close_price),
         )
 
 

@@ -73,6 +73,7 @@ class Strategy(BaseStrategy[Order]):
     get_order = awaitable(BaseStrategy[Order]._get_order)
     open_orders = awaitable(BaseStrategy[Order]._open_orders)
     position = awaitable(BaseStrategy[Order]._position)
+    set_view = awaitable(BaseStrategy[Order]._set_view)
     entry_price = awaitable(BaseStrategy[Order]._entry_price)
 
     @property

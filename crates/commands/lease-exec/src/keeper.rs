@@ -27,7 +27,7 @@ use tenure_client::{Client, LeaseGuard, v1};
 use tokio::time::timeout;
 
 use crate::fitness::Needs;
-use crate::freqtrade::{Configuration, Inspection, Pause};
+use crate::freqtrade::{Configuration, Inspection, Pause, ViewReporter};
 use crate::guard_link::GuardLink;
 use crate::holding::{BY_OPERATOR, Cause, End, Holder, KILLED};
 use crate::limits::{GIVE_WAY_COOLDOWN, LAST_SAVE_WITHIN};
@@ -60,6 +60,7 @@ struct Keeper<'a> {
     inspection: Inspection,
     /// Whether the bot's owner can pause it, and the keeper hears of that.
     can_be_paused: bool,
+    view: Option<ViewReporter>,
 }
 
 /// The next step after a run of the keeper.
@@ -121,6 +122,10 @@ async fn keep(
         can_be_paused: freqtrade.as_ref().is_some_and(Configuration::has_controls)
             && exec.watchdog.is_some()
             && exec.check.is_none(),
+        view: freqtrade
+            .as_ref()
+            .zip(port.as_ref())
+            .map(|(it, port)| ViewReporter::new(it, exec, port.settings())),
         inspection: freqtrade.map(|it| Inspection::start(exec.words(), it)).unwrap_or_default(),
         exec,
         target,
@@ -210,10 +215,13 @@ impl Keeper<'_> {
         };
 
         let store_pause = progress.pause.as_ref().map(|pause| pause.store(&client, &grant.lease));
+        let state_view =
+            self.view.take().map(|view| view.run(&client, &grant.lease, progress.traffic.clone()));
         let holder = Holder::new(&grant.lease, Terms::of(self.exec.ttl), guard, progress);
         tokio::select! {
             end = holder.run(&self.client, &mut self.stops, &mut self.other_signals) => end,
             Some(never) = OptionFuture::from(store_pause) => match never {},
+            Some(never) = OptionFuture::from(state_view) => match never {},
         }
     }
 

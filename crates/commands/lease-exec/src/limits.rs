@@ -99,3 +99,12 @@ pub(crate) const FREQTRADE_ERROR_PAUSE: Duration = Duration::from_secs(30);
 /// Most time that the default watchdog allows for Freqtrade's analysis. Longer candles take no longer to
 /// analyse, and a quarter of a day would hide a hang for six hours.
 pub(crate) const ANALYSIS_MAX: Duration = Duration::from_secs(900);
+
+/// Time between two reads of Freqtrade's open trades.
+pub(crate) const VIEW_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Time after which an unchanged view is stated again. A restore or an import can have replaced it.
+pub(crate) const VIEW_REPEATED_AFTER: Duration = Duration::from_secs(60);
+
+/// Time in which a database server must answer with the open trades. The first read starts Python.
+pub(crate) const TRADES_WITHIN: Duration = Duration::from_secs(20);

@@ -21,7 +21,7 @@ use crate::watchdog::Watchdog;
 pub(crate) struct Progress {
     watchdog: Option<(Watchdog, Signs)>,
     /// Without a port it shows no request, ever.
-    traffic: Traffic,
+    pub(crate) traffic: Traffic,
     files: Option<Saver>,
     inspection: Inspection,
     pub(crate) pause: Option<Pause>,

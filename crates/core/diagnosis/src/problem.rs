@@ -131,6 +131,8 @@ codes! {
     DayAhead => "day_ahead",
     StopFailed => "stop_failed",
     StopLost => "stop_lost",
+    StopMissing => "stop_missing",
+    ViewDiffers => "view_differs",
     StopTooLarge => "stop_too_large",
     LiquidationNear => "liquidation_near",
     SettingsDiffer => "settings_differ",

@@ -430,6 +430,7 @@ fn draft() -> Draft {
         keep_stops: false,
         protect_positions: false,
         stop_required: None,
+        safety_stop_bps: None,
         standbys_min: 0,
     };
     let symbols = [(name("BTCUSDT"), instrument)].into();

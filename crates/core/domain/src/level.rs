@@ -80,6 +80,9 @@ impl FeatureLevel {
 /// `stop_required` can be `false`, and a position is expected to have a stop if its bot uses stops.
 pub const SAFE_DEFAULTS: FeatureLevel = FeatureLevel(9);
 
+/// From this level on, the leader can log its decisions about stops, and so place safety stops.
+pub const SAFETY_STOPS: FeatureLevel = FeatureLevel(9);
+
 /// From this level on, an unassigned sale by hand on Spot counts only against what was held at its time.
 pub const DOUBTS: FeatureLevel = FeatureLevel(9);
 

@@ -321,6 +321,7 @@ pub(crate) fn strategy(id: &str, account: &str, lease: &str) -> Strategy {
         keep_stops: false,
         protect_positions: false,
         stop_required: None,
+        safety_stop_bps: None,
         standbys_min: 0,
     }
 }

@@ -679,7 +679,11 @@ impl Script {
                 if let Some(strategy) = args.take_key("strategy") {
                     position.holder = Holder::Strategy(name(strategy));
                 }
-                Action::Order(Box::new(OrderAction::StandIn(StandIn { position, wall_ms: None })))
+                Action::Order(Box::new(OrderAction::StandIn(StandIn {
+                    position,
+                    decision: None,
+                    wall_ms: None,
+                })))
             }
             "resolve" => {
                 let order = self.order(args)?;

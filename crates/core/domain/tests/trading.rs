@@ -418,6 +418,7 @@ impl Script {
             args.take_key("protect_positions").map(str::parse).transpose()?.unwrap_or_default();
         edited.standbys_min = args.take_key("standbys_min").map(str::parse).transpose()?.unwrap_or_default();
         edited.stop_required = args.take_key("stop_required").map(str::parse).transpose()?;
+        edited.safety_stop_bps = args.take_key("safety_stop_bps").map(str::parse).transpose()?;
         Ok(())
     }
 

@@ -7,6 +7,7 @@
 //! member can read that format, and until then commands that need it are refused.
 
 use bytes::Bytes;
+use domain::orders::command::OrderAction;
 use domain::trading::BlockCause;
 use domain::trading::command::TradingAction;
 use domain::{Action, BotAction, Command, Decision, FeatureLevel, LogTime, Safeguard, Stamp};
@@ -29,7 +30,7 @@ use crate::{DecodeError, level, log};
 /// | 6 | `limit_exits`, `long_only`, `keep_stops`, releases after a failure, setting the day, options of orders, OCO lists, quote amounts of fills, fingerprints of requests, futures accounts, amendments, closing orders | 0.4.0 |
 /// | 7 | `protect_positions`, `stop_required`, delayed kill switches, readings of prices, counted rejections, conditions of reported orders, acknowledged lost stops, the state of leases, hand-overs, `price_protect`, expiries of orders, replaced account numbers, adoptions, client order ids of external orders, the role `backup`, issuers of access tokens | 0.5.0 |
 /// | 8 | comparisons, verifications and corrections of the journal, runs, assignments, idempotency keys of adjustments, stand-in stops, suspensions, elections, the role `client`, venues of the kind `ccxt`, reads of direct accounts | 0.6.0 |
-/// | 9 | `long_only = false`, `stop_required = false`, mass cancels of futures stops, gaps of venues, losses of the day, disowned orders, bots that are held back | 0.7.0 |
+/// | 9 | `long_only = false`, `stop_required = false`, mass cancels of futures stops, gaps of venues, losses of the day, disowned orders, bots that are held back, `safety_stop_bps`, the leader's decisions about stops | 0.7.0 |
 ///
 /// A released format never changes: new kinds of entries get the next number.
 pub const FORMAT_VERSION: u32 = FeatureLevel::NEWEST.0;
@@ -82,7 +83,7 @@ pub(crate) fn format_of_command(command: &Command) -> u32 {
 /// Returns whether a trading command is of a kind that format 9 has added, or sets one of its fields.
 fn is_trading_of_level_9(action: &TradingAction) -> bool {
     match action {
-        TradingAction::Configure { draft, .. } => draft.has_opt_outs(),
+        TradingAction::Configure { draft, .. } => draft.needs_level_9(),
         TradingAction::KillAndCancel { all_stops, .. } => *all_stops,
         TradingAction::EngageDelayed(switch) => switch.all_stops,
         TradingAction::RecordGaps { .. } | TradingAction::RecordLoss { .. } => true,
@@ -111,6 +112,7 @@ pub(crate) fn format_of(action: &Action) -> u32 {
 
         Action::Trading(trading) if is_trading_of_level_9(trading) => 9,
         Action::Bot(bot) if matches!(**bot, BotAction::Disown { .. } | BotAction::NoteHeldBack { .. }) => 9,
+        Action::Order(order) if matches!(&**order, OrderAction::StandIn(it) if it.decision.is_some()) => 9,
         Action::RecordDecision { decision, .. }
             if **decision == Decision::AcceptAbsence(Safeguard::Alerts) =>
         {

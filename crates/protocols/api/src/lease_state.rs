@@ -21,6 +21,7 @@ use domain::{
 use tonic::Status;
 use wire::v1;
 
+use crate::bot_view;
 use crate::call::{header, propose_refusable, read_state, reused_request_id};
 use crate::faults::RequestErrors;
 use crate::lease::{lease_name, token};
@@ -28,7 +29,7 @@ use crate::limits::{CLAIMED_ORDERS_MAX, LIST_BYTES_MAX, LIST_ROWS_MAX, STATE_WAR
 use crate::refusal::{Reason, from_read, from_refusal};
 use crate::write_id::WriteId;
 
-/// Beginning of the keys that hold state files.
+/// Beginning of the keys that hold state files and views.
 const FILES_PREFIX: &str = "tenure:";
 
 const MIB: usize = 1024 * 1024;
@@ -109,9 +110,14 @@ pub(crate) fn age_ms(state: &State, now: LogTime, lease: &str) -> Option<u64> {
 pub(crate) async fn write(
     replica: &Replica,
     id: &WriteId,
-    request: v1::WriteStateRequest,
+    mut request: v1::WriteStateRequest,
     wall_ms: i64,
 ) -> Result<v1::WriteStateResponse, Status> {
+    if let Some(view) = &request.view {
+        let entry = bot_view::entry(&replica.local(), (&request.name, request.token), view)?;
+        request.entries.push(entry);
+    }
+
     let disowned = request.disowned_order_id.map(|id| OrderId(Serial(id)));
     let is_held_back = request.held_back;
     let write = parse_write(request, wall_ms)?;
@@ -150,6 +156,7 @@ fn parse_write(request: v1::WriteStateRequest, wall_ms: i64) -> Result<StateWrit
         claimed_order_ids,
         disowned_order_id,
         held_back,
+        view: _,
         request_id: _,
     } = request;
     let lease = lease_name(&name)?;

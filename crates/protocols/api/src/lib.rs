@@ -9,6 +9,7 @@ pub mod access;
 pub mod account;
 pub mod backup;
 mod bot_progress;
+mod bot_view;
 mod bots;
 mod bounds;
 mod call;

@@ -60,7 +60,7 @@ pub(crate) async fn positions(
     State(accounts): State<Accounts>,
     Parameters(PositionFilter { account, strategy, symbol }): Parameters<PositionFilter>,
 ) -> Result<List<Position>, Refusal> {
-    let request = v1::PositionsRequest { account, strategy, symbol };
+    let request = v1::PositionsRequest { account, strategy, symbol, last_known: false };
     let shown = accounts.positions(Request::new(request)).await?.into_inner();
     Ok(List::new(shown.header, shown.positions))
 }

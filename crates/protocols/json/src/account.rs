@@ -42,6 +42,10 @@ record! {
         pub covered_quantity: Option<String>,
         /// The nearest of their stop prices.
         pub stop_price: Option<String>,
+        /// Whose stops they are: `bot`, `stand-in`, `safety` or `outside`.
+        pub covered_by: Vec<String>,
+        /// The trigger of the safety stop that the position gets while it has no other. Null: it gets none.
+        pub safety_stop_price: Option<String>,
         /// The average price of the open quantity. Null for a whole account, and for a flat position.
         pub entry_price: Option<String>,
         /// The coins that a strategy on Spot certainly has. Unassigned sales by hand lower it.

@@ -170,6 +170,8 @@ struct Strategy {
     #[serde(skip_serializing_if = "Option::is_none")]
     stop_required: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    safety_stop_bps: Option<u32>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     standbys_min: Option<u32>,
     #[serde(default, skip_serializing_if = "Limits::are_none")]
     limits: Limits,
@@ -376,6 +378,7 @@ impl Strategy {
             keep_stops: _,
             protect_positions: _,
             stop_required,
+            safety_stop_bps,
             standbys_min,
             limits,
             symbol_limits: by_symbol,
@@ -392,6 +395,7 @@ impl Strategy {
             keep_stops: cancel_after_lease_loss_ms.is_some(),
             protect_positions: true,
             stop_required,
+            safety_stop_bps,
             standbys_min: standbys_min.unwrap_or(0),
             limits,
             symbol_limits,
@@ -409,6 +413,7 @@ impl Strategy {
             keep_stops: _,
             protect_positions: _,
             stop_required,
+            safety_stop_bps,
             standbys_min,
             limits,
             symbol_limits,
@@ -428,6 +433,7 @@ impl Strategy {
                 keep_stops: None,
                 protect_positions: None,
                 stop_required,
+                safety_stop_bps,
                 standbys_min,
                 limits,
                 symbol_limits,

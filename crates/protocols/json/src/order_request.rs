@@ -322,7 +322,13 @@ impl NewOco {
         }
 
         let (stop, _) = stop.into_wire()?;
-        Ok(v1::OcoRequest { stop: Some(stop), target: Some(target.into_wire()?), list_name, request_id })
+        Ok(v1::OcoRequest {
+            stop: Some(stop),
+            target: Some(target.into_wire()?),
+            list_name,
+            is_safety: false,
+            request_id,
+        })
     }
 }
 

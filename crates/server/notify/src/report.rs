@@ -95,7 +95,13 @@ pub(crate) fn is_critical(problem: &v1::Problem) -> bool {
     let endangers_position = matches!(
         Code::from_name(&problem.code),
         Some(
-            Code::StopLost | Code::StopFailed | Code::StopCanceled | Code::LiquidationNear | Code::BotMissing
+            Code::StopLost
+                | Code::StopFailed
+                | Code::StopCanceled
+                | Code::StopMissing
+                | Code::ViewDiffers
+                | Code::LiquidationNear
+                | Code::BotMissing
         )
     );
     endangers_position || problem.severity() == v1::Severity::Critical

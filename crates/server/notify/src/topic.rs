@@ -175,6 +175,8 @@ fn rule(name: &str) -> Option<(&str, Duration)> {
         | Code::PositionLiquidated
         | Code::LiquidationNear
         | Code::StopFailed
+        | Code::StopMissing
+        | Code::ViewDiffers
         | Code::ExitRefused
         | Code::EntriesRefused
         | Code::TradesUnassigned

@@ -35,6 +35,18 @@ impl Client {
         self.write_state(request).await.map(drop)
     }
 
+    /// States what the bot of a held lease believes about its positions, and the price at which it will close
+    /// each. The cluster keeps a safety stop beyond that price.
+    pub async fn set_view(&self, lease: &LeaseGuard, view: v1::BotView) -> Result<(), Error> {
+        let request = v1::WriteStateRequest {
+            name: lease.name().into(),
+            token: lease.token(),
+            view: Some(view),
+            ..Default::default()
+        };
+        self.write_state(request).await.map(drop)
+    }
+
     /// Returns a page of the values of a lease, sorted by key. Linearizable.
     pub async fn read_state(&self, request: v1::ReadStateRequest) -> Result<v1::ReadStateResponse, Error> {
         let request = &request;

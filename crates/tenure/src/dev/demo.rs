@@ -143,8 +143,12 @@ impl Bot<'_> {
             self.cancel(quote.order_id).await?;
         }
 
-        let request =
-            v1::PositionsRequest { account: ACCOUNT.into(), strategy: NAME.into(), symbol: symbol.into() };
+        let request = v1::PositionsRequest {
+            account: ACCOUNT.into(),
+            strategy: NAME.into(),
+            symbol: symbol.into(),
+            last_known: false,
+        };
         let listed = self.client.call_any(|c| async { Client::accounts(c).positions(request.clone()).await });
         let position = listed.await?.positions.pop().unwrap_or_default();
         let price = position.price.and_then(|price| price.parse::<f64>().ok());

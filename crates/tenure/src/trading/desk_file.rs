@@ -227,6 +227,7 @@ mod tests {
             "on_difference",
             "cancel_after_lease_loss_ms",
             "stop_required",
+            "safety_stop_bps",
             "close_on_unknown",
             "position_mode",
             "leverage",

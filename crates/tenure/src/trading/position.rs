@@ -102,11 +102,12 @@ pub async fn run(client: &Client, command: PositionCommand, format: Format) -> R
     let positions = match command {
         PositionCommand::List { account, strategy, symbol } => {
             let [account, strategy, symbol] = [account, strategy, symbol].map(Option::unwrap_or_default);
-            let request = v1::PositionsRequest { account, strategy, symbol };
-            client
-                .call_any(|c| async { Client::accounts(c).positions(request.clone()).await })
-                .await?
-                .positions
+            return list(
+                client,
+                v1::PositionsRequest { account, strategy, symbol, last_known: false },
+                format,
+            )
+            .await;
         }
         PositionCommand::Adjust { account, strategy, symbol, position_side, by, from, price, key, why } => {
             require_reason(&why)?;
@@ -165,7 +166,36 @@ pub async fn run(client: &Client, command: PositionCommand, format: Format) -> R
                 .positions
         }
     };
+    print(positions, format)
+}
 
+/// Prints the positions. Without a quorum it prints the last known ones, and still fails.
+async fn list(client: &Client, request: v1::PositionsRequest, format: Format) -> Result<()> {
+    let read = async |request: v1::PositionsRequest| {
+        client.call_any(|c| async { Client::accounts(c).positions(request.clone()).await }).await
+    };
+    let failure = match read(request.clone()).await {
+        Ok(reply) => return print(reply.positions, format),
+        Err(error) => Failure::from(error),
+    };
+
+    if failure.exit == Exit::NoQuorum
+        && let Ok(reply) = read(v1::PositionsRequest { last_known: true, ..request }).await
+        && let Some((header, age_ms)) = reply.header.zip(reply.age_ms)
+    {
+        print(reply.positions, format)?;
+        let message = format!(
+            "{}; the positions and stops above are those that node {} knew {} s ago",
+            failure.message,
+            header.node,
+            age_ms / 1_000
+        );
+        return Err(Failure { message, ..failure }.into());
+    }
+    Err(failure.into())
+}
+
+fn print(positions: Vec<v1::Position>, format: Format) -> Result<()> {
     let positions = Vec::from_iter(positions.into_iter().map(Position::from));
     match format {
         Format::Table => Ok(format.one(&positions, |positions| tables(positions))?),
@@ -247,6 +277,7 @@ fn table(positions: &[Position]) -> Table {
         "profit",
         "covered",
         "stop_price",
+        "stop_by",
         "fees",
         "limits",
     ];
@@ -267,6 +298,7 @@ fn table(positions: &[Position]) -> Table {
         let limits =
             position.limits.iter().map(|usage| format!("{} {}", usage.limit, amounts::percent(usage.share)));
         let limits = joined(limits);
+        let stop_by = joined(position.covered_by.iter().cloned());
         let fees = joined(amounts::fees(&position.fees).into_iter());
 
         let strategy = position.strategy.as_deref().unwrap_or("(all)");
@@ -274,8 +306,16 @@ fn table(positions: &[Position]) -> Table {
         let known =
             [&position.account, strategy, &name, &position.quantity, &position.open_buy, &position.open_sell]
                 .map(str::to_owned);
-        let optional =
-            [&cost, &price, &profit, &position.covered_quantity, &position.stop_price, &fees, &limits];
+        let optional = [
+            &cost,
+            &price,
+            &profit,
+            &position.covered_quantity,
+            &position.stop_price,
+            &stop_by,
+            &fees,
+            &limits,
+        ];
         table.row(known.into_iter().chain(optional.map(|cell| or_dash(cell.as_ref()))));
 
         // Quantities that belong to no strategy get rows of their own.

@@ -212,6 +212,7 @@ fn strategy_record(file: &DeskFile, strategy: Strategy) -> strategy::Strategy {
         keep_stops: settings.keep_stops,
         protect_positions: false,
         stop_required: None,
+        safety_stop_bps: None,
         standbys_min: 0,
         limits,
         symbol_limits,

@@ -1,7 +1,8 @@
 //! Runs one seed of the simulation: `simulation --seed S`. With `--planted NAME` the cluster has this planted
 //! bug, which needs a debug build. `simulation --futures-from S COUNT` only lists seeds
 //! that have a futures account. A leading `--protection` runs the plan that is judged by the outcomes for
-//! positions, at the newest feature level or at `--level N`.
+//! positions, at the newest feature level or at `--level N`. With `--in-memory` after it, the bots place no
+//! stops, and depend on safety stops.
 //!
 //! Exit codes: 0 if no promise was broken, 1 if one was or the run failed, 3 if too little happened for a
 //! verdict, 2 if the arguments are wrong.
@@ -17,13 +18,13 @@ use simulation::run;
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 
-const USAGE: &str =
-    "usage: simulation [--protection [--level N]] --seed S [--planted NAME] | --futures-from S COUNT";
+const USAGE: &str = "usage: simulation [--protection [--level N | --in-memory]] --seed S [--planted NAME] | --futures-from S COUNT";
 
 fn main() -> ExitCode {
     consensus::abort_on_panic();
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
+    let is_in_memory = arguments.starts_with(&["--protection", "--in-memory"]);
     let (protection_level, arguments) = match &arguments[..] {
         ["--protection", "--level", level, rest @ ..] => match level.parse() {
             Ok(level) if (FeatureLevel::OLDEST_SERVED.0..=FeatureLevel::NEWEST.0).contains(&level) => {
@@ -38,7 +39,9 @@ fn main() -> ExitCode {
                 return ExitCode::from(2);
             }
         },
-        ["--protection", rest @ ..] => (Some(FeatureLevel::NEWEST.0), rest),
+        ["--protection", "--in-memory", rest @ ..] | ["--protection", rest @ ..] => {
+            (Some(FeatureLevel::NEWEST.0), rest)
+        }
         rest => (None, rest),
     };
 
@@ -59,6 +62,7 @@ fn main() -> ExitCode {
     init_logging();
 
     let plan = match protection_level {
+        Some(level) if is_in_memory => Plan::of_protection(seed, level).with_stops_in_memory(),
         Some(level) => Plan::of_protection(seed, level),
         None => Plan::from_seed(seed),
     };

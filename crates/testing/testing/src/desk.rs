@@ -63,6 +63,7 @@ pub fn draft(lease: &str) -> Draft {
         keep_stops: false,
         protect_positions: false,
         stop_required: None,
+        safety_stop_bps: None,
         standbys_min: 0,
     };
     Draft {

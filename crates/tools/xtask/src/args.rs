@@ -292,6 +292,9 @@ pub(crate) struct Sim {
     /// Judge what becomes of positions and their stops, under an operator, long faults and restores
     #[arg(long, conflicts_with_all = ["futures", "planted"])]
     pub(crate) protection: bool,
+    /// Let the bots keep their stops in their memory, so that they depend on safety stops
+    #[arg(long, requires = "protection", conflicts_with = "level")]
+    pub(crate) in_memory: bool,
     /// Hold the journal, the balances and the profit to the exchange's ledger
     #[arg(long, conflicts_with_all = ["futures", "planted"])]
     pub(crate) books: bool,

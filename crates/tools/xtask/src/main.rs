@@ -40,6 +40,7 @@ mod timing;
 mod tools;
 mod wording;
 
+use crate::sim::protection::Bots;
 use std::process::ExitCode;
 
 use anyhow::Result;
@@ -85,11 +86,11 @@ fn dispatch(task: Task) -> Result<bool> {
         }
         Task::Soak { minutes, seed, kind: None } => on_request::soak(minutes, seed),
         Task::Soak { minutes, kind: Some(Soak::Stalls), .. } => on_request::soak_stalls(minutes),
-        Task::Sim(Sim { protection: true, seed: Some(seed), level, .. }) => {
-            sim::protection::one(&sim::build()?, seed, level)
+        Task::Sim(Sim { protection: true, seed: Some(seed), level, in_memory, .. }) => {
+            sim::protection::one(&sim::build()?, seed, Bots::of(in_memory, level))
         }
-        Task::Sim(Sim { protection: true, seeds: Some(count), from, level, .. }) => {
-            sim::protection::many(&sim::build()?, count, from, level)
+        Task::Sim(Sim { protection: true, seeds: Some(count), from, level, in_memory, .. }) => {
+            sim::protection::many(&sim::build()?, count, from, Bots::of(in_memory, level))
         }
         Task::Sim(Sim { books: true, seed: Some(seed), level, .. }) => sim::books::one(seed, level),
         Task::Sim(Sim { books: true, seeds: Some(count), from, level, .. }) => {

@@ -13,6 +13,7 @@ use anyhow::{Context, Result};
 
 use crate::args::Risk;
 use crate::run::root;
+use crate::sim::protection::Bots;
 use crate::{profile, risk, sim};
 
 /// First of the consecutive seeds that every test run has.
@@ -29,7 +30,8 @@ pub(crate) fn run_fresh() -> Result<bool> {
     let verdicts = [
         risk::risk(&Risk::default())?,
         sim::sim(&simulation, sim::SEEDS_WHOLE, None)?,
-        sim::protection::many(&simulation, sim::protection::SEEDS_WHOLE, None, None)?,
+        sim::protection::many(&simulation, sim::protection::SEEDS_WHOLE, None, Bots::WithStops(None))?,
+        sim::protection::many(&simulation, sim::protection::SEEDS_WHOLE / 2, None, Bots::InMemory)?,
         sim::books::many(&sim::books::build()?, sim::books::SEEDS_WHOLE, None, None)?,
     ];
     Ok(!verdicts.contains(&false))

@@ -17,6 +17,7 @@ use clap::ValueEnum;
 use crate::profile::{self, Profile, cargo_workspace};
 use crate::run::{root, succeeds, target};
 use crate::runner::{END_TO_END, Environment, Runner, Selection};
+use crate::sim::protection::Bots;
 use crate::test_tools::{self, Installed, Tool};
 use crate::timing::Timing;
 use crate::{check, fuzz, on_request, planted, risk, seeds, sim, tools};
@@ -285,7 +286,8 @@ fn simulate(extent: Extent) -> Result<Vec<bool>> {
     let first = extent.first_seed();
     Ok(vec![
         sim::sim(&program, seeds, first)?,
-        sim::protection::many(&program, protected, first, None)?,
+        sim::protection::many(&program, protected, first, Bots::WithStops(None))?,
+        sim::protection::many(&program, protected / 2, first, Bots::InMemory)?,
         sim::books::many(&program.with_file_name(sim::books::PROGRAM), books, first, None)?,
         planted::check_common_bugs(&program)?,
     ])

@@ -24,6 +24,7 @@ use crate::limits::{
     LATE_ORDERS_MAX, LATE_ORDERS_PAUSE, OVERLOAD_ENDS_AFTER, OVERLOAD_REFUSALS_MIN, ROUND_PAUSE,
     STREAM_DROPS_MAX,
 };
+use crate::notes::Note;
 use crate::order_reserve::OrderReserve;
 use crate::shared_exchange::SharedExchange;
 
@@ -87,6 +88,8 @@ pub(crate) struct Faults {
     pub(crate) countdown: Option<String>,
     /// Reason why the flatten of each kill switch has not ended here.
     pub(crate) flattens: BTreeMap<Subject, String>,
+    /// The positions that their bots do not know, or whose bots' views cannot be read.
+    pub(crate) views: Vec<Note>,
 }
 
 /// The leader's knowledge of an account's count of orders. Where the first fill of an order lowers the count,

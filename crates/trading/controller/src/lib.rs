@@ -19,6 +19,7 @@
 //! | [`countdown`] | the exchange's own cancel of all orders, for a cluster that has failed |
 //! | [`reconciler`], [`recorder`], [`budget`] | one account in one term; reports to the log; the rate limit of queries |
 //! | [`flatten`], [`lifted_stops`], [`stand_ins`] | the cluster's own orders: sales for a kill switch, and stops |
+//! | [`needs`] | which positions need such a stop, and which their bots do not know |
 //! | [`duplicates`] | reports that the answer to an order and its events have in common |
 //! | [`event_watch`], [`identity`] | whether the event stream delivers; whether a key belongs to its account |
 //! | [`breaker`], [`reachability`], [`keys`], [`giving_way`] | the circuit breaker; whether this node can trade, and the hand-over if it cannot |
@@ -51,6 +52,7 @@ pub mod limits;
 mod lost_leases;
 mod margin;
 mod mass_cancel;
+mod needs;
 mod notes;
 mod order_reserve;
 mod price_gap;

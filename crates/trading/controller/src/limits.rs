@@ -370,6 +370,16 @@ pub const VERIFY_DOUBTS_MS: i64 = 7 * 86_400_000;
 /// doubles with each attempt, up to [`LIFTED_TIME_MAX`].
 pub const STAND_IN_DELAY: Duration = Duration::from_secs(2);
 
+/// Time between two surveys of what an account's positions need.
+pub const SURVEY_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Time for which a part of a position has no stop order before it gets a safety stop. A bot that places its
+/// own stops needs a turn or two of its loop.
+pub const SAFETY_STOP_DELAY: Duration = Duration::from_secs(15);
+
+/// Time after which a bot's view that differs from its position, or cannot be read, is a problem.
+pub const VIEW_FAULT_DELAY: Duration = Duration::from_secs(30);
+
 /// Time between two test orders while failed orders hold a circuit breaker open.
 pub const TEST_ORDER_INTERVAL: Duration = Duration::from_secs(3);
 

@@ -54,12 +54,14 @@ pub enum NoteKind {
     Overloaded,
     FlattenWaits,
     FlattenIncomplete,
+    StopMissing,
+    ViewDiffers,
     AssetsDiffer,
     RulesDiffer,
 }
 
 impl NoteKind {
-    pub const ALL: [Self; 17] = [
+    pub const ALL: [Self; 19] = [
         Self::UnknownVenueKind,
         Self::LossLimit,
         Self::RestoredOrders,
@@ -75,6 +77,8 @@ impl NoteKind {
         Self::Overloaded,
         Self::FlattenWaits,
         Self::FlattenIncomplete,
+        Self::StopMissing,
+        Self::ViewDiffers,
         Self::AssetsDiffer,
         Self::RulesDiffer,
     ];
@@ -102,6 +106,8 @@ impl NoteKind {
             Self::Overloaded => "exchange_overloaded",
             Self::FlattenWaits => "flatten_waiting",
             Self::FlattenIncomplete => "flatten_incomplete",
+            Self::StopMissing => "stop_missing",
+            Self::ViewDiffers => "view_differs",
             Self::AssetsDiffer => "assets_differ",
             Self::RulesDiffer => "rules_differ",
         }
@@ -179,7 +185,7 @@ impl Controller {
         };
 
         // A silent stream passes `tenure venue check`, so it has a next step of its own.
-        let mut notes = Vec::new();
+        let mut notes = faults.views;
         let no_events = "gets no events, and is polled instead";
         let silence = handle.event_watch.lock().problem();
         if let Some(cause) = silence.filter(|_| faults.events.is_none()) {

@@ -78,6 +78,7 @@ use crate::budget::{Priority, Reservation};
 use crate::controller::Controller;
 use crate::flatten::Flattener;
 use crate::limits::{RETRY_PAUSE, ROUND_PAUSE, TAKE_OVER_PAUSE};
+use crate::needs::Needs;
 use crate::stand_ins::StandIns;
 
 pub(crate) struct Reconciler<'a> {
@@ -188,6 +189,7 @@ impl Controller {
                 () = Flattener { controller: self, handle, term, reconciler }.run(), if is_gateway => {}
                 () = self.keep_reinstating(handle, term), if is_gateway && !is_futures => {}
                 () = StandIns { controller: self, handle, term }.run(), if is_gateway => {}
+                () = Needs { controller: self, handle, term }.run(), if is_gateway => {}
                 () = Verifier { reconciler, handle }.run() => {}
                 () = reconciler.keep_probing(), if !is_gateway => {}
                 () = reconciler.until_unwatched(), if !is_gateway => {}

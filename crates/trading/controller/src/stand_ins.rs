@@ -43,7 +43,7 @@ impl StandIns<'_> {
                 let since = same.map_or_else(Instant::now, |(_, since)| *since);
                 due_since.insert(position.clone(), (step, since));
 
-                let waits = matches!(step, StandInStep::Place { .. }) && self.pause_ends_before_proof();
+                let waits = places(step) && self.pause_ends_before_proof();
                 if since.elapsed() >= delay(step) && !waits {
                     ripe.push((position, step));
                 } else if matches!(step, StandInStep::Resize(_)) {
@@ -59,11 +59,11 @@ impl StandIns<'_> {
                 }
             }
 
-            if ripe.iter().any(|(_, step)| matches!(step, StandInStep::Place { .. })) {
+            if ripe.iter().any(|(_, step)| places(*step)) {
                 self.controller.refresh_prices_for_stop(self.handle.exchange(), self.term).await;
             }
             for (position, _) in ripe {
-                let action = OrderAction::StandIn(StandIn { position, wall_ms: None });
+                let action = OrderAction::StandIn(StandIn { position, decision: None, wall_ms: None });
                 self.controller.0.replica.propose(vec![Action::Order(Box::new(action))]).await;
             }
         }
@@ -104,9 +104,13 @@ impl StandIns<'_> {
     }
 }
 
+fn places(step: StandInStep) -> bool {
+    matches!(step, StandInStep::Place { .. } | StandInStep::Renew { .. })
+}
+
 fn delay(step: StandInStep) -> Duration {
     match step {
-        StandInStep::Place { attempts } => {
+        StandInStep::Place { attempts } | StandInStep::Renew { attempts, .. } => {
             STAND_IN_DELAY.saturating_mul(2_u32.saturating_pow(attempts)).min(LIFTED_TIME_MAX)
         }
         StandInStep::Withdraw(_) => Duration::ZERO,

@@ -21,6 +21,8 @@ pub(crate) struct Desk {
     pub(crate) futures: v1::FuturesSettings,
     /// The symbols in which the bot is shown only its strategy's own coins.
     pub(crate) own_symbols: BTreeSet<String>,
+    /// Whether the strategy gets safety stops without a view.
+    pub(crate) has_safety_stops: bool,
 }
 
 impl Desk {
@@ -51,7 +53,8 @@ impl Desk {
             account.futures.is_none() && (settings.own_balances || is_long_only(&account, &strategy, symbol))
         };
         let own_symbols = symbols.iter().filter(is_narrowed).cloned().collect();
-        Self { rules, symbols, futures: account.futures.unwrap_or_default(), own_symbols }
+        let has_safety_stops = strategy.safety_stop_bps() > 0;
+        Self { rules, symbols, futures: account.futures.unwrap_or_default(), own_symbols, has_safety_stops }
     }
 }
 

@@ -20,6 +20,7 @@
 //! | `streams`, `filter`, `events` | market streams and the listen key; the events that a subscription wants; their queues |
 //! | `params`, `key`, `terms`, `placement`, `name` | parameters and signatures; the terms of a new order or list; the bot's ids |
 //! | `place`, `check`, `disowned` | new orders; test orders; those that the bot does not know of |
+//! | `guarded_exits` | the safety stop beside a resting Spot exit |
 //! | `cancel`, `query` | cancels; the search for orders and trades |
 //! | `claims`, `traffic` | the orders of a bot with state files; what its requests show to its watchdog |
 //! | `former_ids` | adopted and restored orders, which the bot knows under other ids than the log |
@@ -38,6 +39,7 @@ mod events;
 mod filter;
 mod former_ids;
 mod group;
+mod guarded_exits;
 mod json;
 mod key;
 mod limits;

@@ -42,6 +42,9 @@ pub(crate) const EXIT_SAVE_WAIT: Duration = Duration::from_millis(250);
 /// placed.
 pub(crate) const POSITION_WAIT: Duration = Duration::from_secs(1);
 
+/// Time for which an exit waits for the price of its safety stop. Without the price it goes alone.
+pub(crate) const SAFETY_PRICE_WAIT: Duration = Duration::from_millis(100);
+
 /// Time for which a read waits for the desk's present rules and settings. A failover takes about as long.
 pub(crate) const DESK_WAIT: Duration = Duration::from_secs(1);
 

@@ -13,6 +13,7 @@ use rust_decimal::Decimal;
 use tenure_client::v1::{self, AmendmentState, ForcedCause, OrderStatus, OrderType};
 
 use crate::former_ids::{as_stop, former_id};
+use crate::guarded_exits;
 use crate::name::{self, Name};
 use crate::terms::Terms;
 
@@ -41,6 +42,8 @@ pub(crate) struct Order {
     pub(crate) origin: Origin,
     /// Whether the cluster has placed it: for a flatten, or as a stand-in stop.
     pub(crate) is_closing: bool,
+    /// Whether it is the safety stop beside an exit, which locks the same coins.
+    pub(crate) is_beside_exit: bool,
     /// The reason why the exchange itself has placed it, if it has.
     pub(crate) forced: ForcedCause,
     /// Whether it is a stop on futures that has placed its order.
@@ -135,6 +138,9 @@ impl Order {
         // The log can lack the trigger of an external stop on futures. The bot must see it as a stop all the
         // same.
         let order = if order.venue_stop_id.is_some() { as_stop(order) } else { order };
+        let is_guarded = guarded_exits::is_leg(&order);
+        let order = if is_guarded { guarded_exits::as_bot_sees(order) } else { order };
+
         let stage = Stage::from_api(&order)?;
         let terms = Terms::from_api(&order);
 
@@ -181,6 +187,7 @@ impl Order {
             has_unknown_outcome,
             origin,
             is_closing,
+            is_beside_exit: is_guarded && is_closing,
             forced,
             has_triggered,
             amendment: order.amendment,

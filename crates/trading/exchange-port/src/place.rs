@@ -35,7 +35,7 @@ use crate::order::{Order, Stage};
 use crate::placement::{Kind, Placement};
 use crate::refusal::Refusal;
 use crate::terms::Terms;
-use crate::{Port, now_ms};
+use crate::{Port, guarded_exits, now_ms};
 
 /// The answer to a new order or list.
 #[derive(Clone, Debug)]
@@ -202,8 +202,8 @@ impl Port {
 
         let port = self.clone();
         tokio::spawn(async move {
-            // This saves the bot's state files, if it has any, and then calls `run_placement`.
-            let outcome = port.place_after_save(&placement, &answer).await;
+            // This adds a safety stop to an exit, saves the bot's state files, and calls `run_placement`.
+            let outcome = port.place_guarded(&placement, &answer).await;
             for name in placement.names() {
                 port.placements.running.lock().remove(&name);
             }
@@ -396,25 +396,38 @@ impl Port {
 
         let send = |node| {
             times_sent.fetch_add(1, Ordering::Relaxed);
-            let order = Some(order.clone());
+            let order = order.clone();
             let request_id = request_id.clone();
             let mut orders = Client::orders(node);
 
             async move {
                 Ok(match kind {
                     Kind::Order | Kind::Stop => {
-                        let reply = orders.submit(v1::SubmitRequest { order, request_id }).await?;
+                        let reply =
+                            orders.submit(v1::SubmitRequest { order: Some(order), request_id }).await?;
                         reply.map(|reply| Submitted::new(reply.order, None, reply.waits_for))
                     }
                     Kind::Replacement(id) => {
                         let which = Some(v1::replace_request::Which::OrderId(*id));
-                        let reply = orders.replace(v1::ReplaceRequest { which, order, request_id }).await?;
+                        let reply = orders
+                            .replace(v1::ReplaceRequest { which, order: Some(order), request_id })
+                            .await?;
                         reply.map(|reply| Submitted::new(reply.order, None, Vec::new()))
                     }
+                    Kind::GuardedExit { stop_client_id, stop_price } => {
+                        let list = guarded_exits::list(order, key_ms, stop_client_id, stop_price);
+                        let reply = orders.submit_oco(v1::OcoRequest { request_id, ..list }).await?;
+                        reply.map(|reply| Submitted::new(reply.target, reply.stop, reply.waits_for))
+                    }
                     Kind::List { client_id, target } => {
-                        let target = Some(target.as_target(key_ms));
-                        let request =
-                            v1::OcoRequest { stop: order, target, list_name: client_id.clone(), request_id };
+                        let (target, list_name) = (Some(target.as_target(key_ms)), client_id.clone());
+                        let request = v1::OcoRequest {
+                            stop: Some(order),
+                            target,
+                            list_name,
+                            is_safety: false,
+                            request_id,
+                        };
                         let reply = orders.submit_oco(request).await?;
                         reply.map(|reply| Submitted::new(reply.stop, reply.target, reply.waits_for))
                     }

@@ -23,6 +23,11 @@ pub(crate) enum Kind {
     Stop,
     /// The order takes the place of the one with this id.
     Replacement(u64),
+    /// The order is a Spot exit, and has a safety stop beside it that the bot does not know.
+    GuardedExit {
+        stop_client_id: String,
+        stop_price: String,
+    },
     List {
         client_id: String,
         target: Box<Requested>,
@@ -41,7 +46,7 @@ impl Placement {
     pub(crate) fn orders(&self) -> impl Iterator<Item = &Requested> {
         let target = match &self.kind {
             Kind::List { target, .. } => Some(&**target),
-            Kind::Order | Kind::Stop | Kind::Replacement(_) => None,
+            Kind::Order | Kind::Stop | Kind::Replacement(_) | Kind::GuardedExit { .. } => None,
         };
         once(&self.order).chain(target)
     }
@@ -57,7 +62,7 @@ impl Placement {
         match &self.kind {
             Kind::List { client_id, .. } => names.push(Name::List(client_id.clone())),
             Kind::Stop => names.push(Name::Stop(self.order.client_id.clone())),
-            Kind::Order | Kind::Replacement(_) => {}
+            Kind::Order | Kind::Replacement(_) | Kind::GuardedExit { .. } => {}
         }
         names
     }
@@ -66,7 +71,7 @@ impl Placement {
     pub(crate) fn replaced(&self) -> Option<u64> {
         match self.kind {
             Kind::Replacement(id) => Some(id),
-            Kind::Order | Kind::Stop | Kind::List { .. } => None,
+            Kind::Order | Kind::Stop | Kind::GuardedExit { .. } | Kind::List { .. } => None,
         }
     }
 }

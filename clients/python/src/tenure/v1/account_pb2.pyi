@@ -54,17 +54,21 @@ class PositionsRequest(google.protobuf.message.Message):
     ACCOUNT_FIELD_NUMBER: builtins.int
     STRATEGY_FIELD_NUMBER: builtins.int
     SYMBOL_FIELD_NUMBER: builtins.int
+    LAST_KNOWN_FIELD_NUMBER: builtins.int
     account: builtins.str
     strategy: builtins.str
     symbol: builtins.str
+    last_known: builtins.bool
+    """Answers with what this node knows, without asking a quorum. That can be out of date."""
     def __init__(
         self,
         *,
         account: builtins.str = ...,
         strategy: builtins.str = ...,
         symbol: builtins.str = ...,
+        last_known: builtins.bool = ...,
     ) -> None: ...
-    def ClearField(self, field_name: typing.Literal["account", b"account", "strategy", b"strategy", "symbol", b"symbol"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["account", b"account", "last_known", b"last_known", "strategy", b"strategy", "symbol", b"symbol"]) -> None: ...
 
 global___PositionsRequest = PositionsRequest
 
@@ -74,6 +78,9 @@ class PositionsResponse(google.protobuf.message.Message):
 
     HEADER_FIELD_NUMBER: builtins.int
     POSITIONS_FIELD_NUMBER: builtins.int
+    AGE_MS_FIELD_NUMBER: builtins.int
+    age_ms: builtins.int
+    """Only with `last_known`: the time since the last command that this node has applied."""
     @property
     def header(self) -> tenure.v1.common_pb2.ReplyHeader: ...
     @property
@@ -85,9 +92,11 @@ class PositionsResponse(google.protobuf.message.Message):
         *,
         header: tenure.v1.common_pb2.ReplyHeader | None = ...,
         positions: collections.abc.Iterable[global___Position] | None = ...,
+        age_ms: builtins.int | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["header", b"header"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["header", b"header", "positions", b"positions"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_age_ms", b"_age_ms", "age_ms", b"age_ms", "header", b"header"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_age_ms", b"_age_ms", "age_ms", b"age_ms", "header", b"header", "positions", b"positions"]) -> None: ...
+    def WhichOneof(self, oneof_group: typing.Literal["_age_ms", b"_age_ms"]) -> typing.Literal["age_ms"] | None: ...
 
 global___PositionsResponse = PositionsResponse
 
@@ -133,6 +142,8 @@ class Position(google.protobuf.message.Message):
     STOP_PRICE_FIELD_NUMBER: builtins.int
     ENTRY_PRICE_FIELD_NUMBER: builtins.int
     OWN_QUANTITY_FIELD_NUMBER: builtins.int
+    COVERED_BY_FIELD_NUMBER: builtins.int
+    SAFETY_STOP_PRICE_FIELD_NUMBER: builtins.int
     account: builtins.str
     strategy: builtins.str
     """Unset: the whole account."""
@@ -165,6 +176,8 @@ class Position(google.protobuf.message.Message):
     """
     own_quantity: builtins.str
     """Of a strategy on Spot: the coins that it certainly has, open sales included. Unassigned sales by hand lower it."""
+    safety_stop_price: builtins.str
+    """The trigger of the safety stop that the position gets while it has no other. Unset: it gets none."""
     @property
     def fees(self) -> google.protobuf.internal.containers.ScalarMap[builtins.str, builtins.str]:
         """Fees by asset."""
@@ -176,6 +189,10 @@ class Position(google.protobuf.message.Message):
     @property
     def margin(self) -> global___PositionMargin:
         """Only for an open position on futures, once the exchange has shown it."""
+
+    @property
+    def covered_by(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
+        """Whose stops give the cover: `bot`, `stand-in`, `safety`, or `outside` for one that was placed by hand or restored."""
 
     def __init__(
         self,
@@ -200,9 +217,11 @@ class Position(google.protobuf.message.Message):
         stop_price: builtins.str | None = ...,
         entry_price: builtins.str | None = ...,
         own_quantity: builtins.str | None = ...,
+        covered_by: collections.abc.Iterable[builtins.str] | None = ...,
+        safety_stop_price: builtins.str | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_cost", b"_cost", "_covered_quantity", b"_covered_quantity", "_entry_price", b"_entry_price", "_funding", b"_funding", "_own_quantity", b"_own_quantity", "_price", b"_price", "_profit", b"_profit", "_stop_price", b"_stop_price", "_strategy", b"_strategy", "cost", b"cost", "covered_quantity", b"covered_quantity", "entry_price", b"entry_price", "funding", b"funding", "margin", b"margin", "own_quantity", b"own_quantity", "price", b"price", "profit", b"profit", "stop_price", b"stop_price", "strategy", b"strategy"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_cost", b"_cost", "_covered_quantity", b"_covered_quantity", "_entry_price", b"_entry_price", "_funding", b"_funding", "_own_quantity", b"_own_quantity", "_price", b"_price", "_profit", b"_profit", "_stop_price", b"_stop_price", "_strategy", b"_strategy", "account", b"account", "by_hand", b"by_hand", "cost", b"cost", "covered_quantity", b"covered_quantity", "entry_price", b"entry_price", "fees", b"fees", "funding", b"funding", "limits", b"limits", "margin", b"margin", "open_buy", b"open_buy", "open_sell", b"open_sell", "own_quantity", b"own_quantity", "position_side", b"position_side", "price", b"price", "profit", b"profit", "quantity", b"quantity", "restored", b"restored", "stop_price", b"stop_price", "strategy", b"strategy", "symbol", b"symbol"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_cost", b"_cost", "_covered_quantity", b"_covered_quantity", "_entry_price", b"_entry_price", "_funding", b"_funding", "_own_quantity", b"_own_quantity", "_price", b"_price", "_profit", b"_profit", "_safety_stop_price", b"_safety_stop_price", "_stop_price", b"_stop_price", "_strategy", b"_strategy", "cost", b"cost", "covered_quantity", b"covered_quantity", "entry_price", b"entry_price", "funding", b"funding", "margin", b"margin", "own_quantity", b"own_quantity", "price", b"price", "profit", b"profit", "safety_stop_price", b"safety_stop_price", "stop_price", b"stop_price", "strategy", b"strategy"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_cost", b"_cost", "_covered_quantity", b"_covered_quantity", "_entry_price", b"_entry_price", "_funding", b"_funding", "_own_quantity", b"_own_quantity", "_price", b"_price", "_profit", b"_profit", "_safety_stop_price", b"_safety_stop_price", "_stop_price", b"_stop_price", "_strategy", b"_strategy", "account", b"account", "by_hand", b"by_hand", "cost", b"cost", "covered_by", b"covered_by", "covered_quantity", b"covered_quantity", "entry_price", b"entry_price", "fees", b"fees", "funding", b"funding", "limits", b"limits", "margin", b"margin", "open_buy", b"open_buy", "open_sell", b"open_sell", "own_quantity", b"own_quantity", "position_side", b"position_side", "price", b"price", "profit", b"profit", "quantity", b"quantity", "restored", b"restored", "safety_stop_price", b"safety_stop_price", "stop_price", b"stop_price", "strategy", b"strategy", "symbol", b"symbol"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_cost", b"_cost"]) -> typing.Literal["cost"] | None: ...
     @typing.overload
@@ -217,6 +236,8 @@ class Position(google.protobuf.message.Message):
     def WhichOneof(self, oneof_group: typing.Literal["_price", b"_price"]) -> typing.Literal["price"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_profit", b"_profit"]) -> typing.Literal["profit"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_safety_stop_price", b"_safety_stop_price"]) -> typing.Literal["safety_stop_price"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_stop_price", b"_stop_price"]) -> typing.Literal["stop_price"] | None: ...
     @typing.overload

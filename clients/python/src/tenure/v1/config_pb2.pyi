@@ -393,6 +393,7 @@ class Strategy(google.protobuf.message.Message):
     STANDBYS_MIN_FIELD_NUMBER: builtins.int
     PROTECT_POSITIONS_FIELD_NUMBER: builtins.int
     STOP_REQUIRED_FIELD_NUMBER: builtins.int
+    SAFETY_STOP_BPS_FIELD_NUMBER: builtins.int
     id: builtins.str
     lease: builtins.str
     """The lease that a bot must hold to trade the strategy."""
@@ -407,6 +408,10 @@ class Strategy(google.protobuf.message.Message):
     stop_required: builtins.bool
     """Whether a position without a stop for 30 s is a problem. Unset: it is, if it has no resting exit either, and it or the previous
     position in its symbol has had a stop.
+    """
+    safety_stop_bps: builtins.int
+    """The greatest distance of a position's safety stop from its entry price, in basis points: at most 8000. 0: no safety stops.
+    Unset: a position gets one only if the view of its bot has a price.
     """
     @property
     def accounts(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
@@ -438,11 +443,14 @@ class Strategy(google.protobuf.message.Message):
         standbys_min: builtins.int = ...,
         protect_positions: builtins.bool = ...,
         stop_required: builtins.bool | None = ...,
+        safety_stop_bps: builtins.int | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_cancel_after_lease_loss_ms", b"_cancel_after_lease_loss_ms", "_stop_required", b"_stop_required", "cancel_after_lease_loss_ms", b"cancel_after_lease_loss_ms", "limits", b"limits", "stop_required", b"stop_required"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_cancel_after_lease_loss_ms", b"_cancel_after_lease_loss_ms", "_stop_required", b"_stop_required", "accounts", b"accounts", "cancel_after_lease_loss_ms", b"cancel_after_lease_loss_ms", "id", b"id", "keep_stops", b"keep_stops", "lease", b"lease", "limits", b"limits", "protect_positions", b"protect_positions", "standbys_min", b"standbys_min", "stop_required", b"stop_required", "symbol_limits", b"symbol_limits", "symbols", b"symbols"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_cancel_after_lease_loss_ms", b"_cancel_after_lease_loss_ms", "_safety_stop_bps", b"_safety_stop_bps", "_stop_required", b"_stop_required", "cancel_after_lease_loss_ms", b"cancel_after_lease_loss_ms", "limits", b"limits", "safety_stop_bps", b"safety_stop_bps", "stop_required", b"stop_required"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_cancel_after_lease_loss_ms", b"_cancel_after_lease_loss_ms", "_safety_stop_bps", b"_safety_stop_bps", "_stop_required", b"_stop_required", "accounts", b"accounts", "cancel_after_lease_loss_ms", b"cancel_after_lease_loss_ms", "id", b"id", "keep_stops", b"keep_stops", "lease", b"lease", "limits", b"limits", "protect_positions", b"protect_positions", "safety_stop_bps", b"safety_stop_bps", "standbys_min", b"standbys_min", "stop_required", b"stop_required", "symbol_limits", b"symbol_limits", "symbols", b"symbols"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_cancel_after_lease_loss_ms", b"_cancel_after_lease_loss_ms"]) -> typing.Literal["cancel_after_lease_loss_ms"] | None: ...
+    @typing.overload
+    def WhichOneof(self, oneof_group: typing.Literal["_safety_stop_bps", b"_safety_stop_bps"]) -> typing.Literal["safety_stop_bps"] | None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_stop_required", b"_stop_required"]) -> typing.Literal["stop_required"] | None: ...
 

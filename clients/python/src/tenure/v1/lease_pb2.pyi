@@ -720,6 +720,7 @@ class WriteStateRequest(google.protobuf.message.Message):
     REQUEST_ID_FIELD_NUMBER: builtins.int
     DISOWNED_ORDER_ID_FIELD_NUMBER: builtins.int
     HELD_BACK_FIELD_NUMBER: builtins.int
+    VIEW_FIELD_NUMBER: builtins.int
     name: builtins.str
     token: builtins.int
     """The token of the grant."""
@@ -749,6 +750,10 @@ class WriteStateRequest(google.protobuf.message.Message):
     def claimed_order_ids(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.int]:
         """Orders that the saved state files contain, or that the bot has been shown. At most 1024."""
 
+    @property
+    def view(self) -> global___BotView:
+        """Replaces the last view of its strategy on its account."""
+
     def __init__(
         self,
         *,
@@ -762,12 +767,81 @@ class WriteStateRequest(google.protobuf.message.Message):
         request_id: builtins.bytes = ...,
         disowned_order_id: builtins.int | None = ...,
         held_back: builtins.bool = ...,
+        view: global___BotView | None = ...,
     ) -> None: ...
-    def HasField(self, field_name: typing.Literal["_disowned_order_id", b"_disowned_order_id", "disowned_order_id", b"disowned_order_id", "guard", b"guard", "reason", b"reason"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_disowned_order_id", b"_disowned_order_id", "claimed_order_ids", b"claimed_order_ids", "clear", b"clear", "disowned_order_id", b"disowned_order_id", "entries", b"entries", "guard", b"guard", "held_back", b"held_back", "name", b"name", "reason", b"reason", "request_id", b"request_id", "token", b"token"]) -> None: ...
+    def HasField(self, field_name: typing.Literal["_disowned_order_id", b"_disowned_order_id", "disowned_order_id", b"disowned_order_id", "guard", b"guard", "reason", b"reason", "view", b"view"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_disowned_order_id", b"_disowned_order_id", "claimed_order_ids", b"claimed_order_ids", "clear", b"clear", "disowned_order_id", b"disowned_order_id", "entries", b"entries", "guard", b"guard", "held_back", b"held_back", "name", b"name", "reason", b"reason", "request_id", b"request_id", "token", b"token", "view", b"view"]) -> None: ...
     def WhichOneof(self, oneof_group: typing.Literal["_disowned_order_id", b"_disowned_order_id"]) -> typing.Literal["disowned_order_id"] | None: ...
 
 global___WriteStateRequest = WriteStateRequest
+
+@typing.final
+class BotView(google.protobuf.message.Message):
+    """What a bot believes about the positions of its strategy on a gateway account. The cluster keeps a safety stop beyond each
+    `close_price`, and reports a quantity that differs for 30 s. State it at each start, and after each change.
+    """
+
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    STRATEGY_FIELD_NUMBER: builtins.int
+    ACCOUNT_FIELD_NUMBER: builtins.int
+    POSITIONS_FIELD_NUMBER: builtins.int
+    FAULT_FIELD_NUMBER: builtins.int
+    strategy: builtins.str
+    account: builtins.str
+    fault: builtins.str
+    """Why the bot does not know its quantities now. They are not compared then."""
+    @property
+    def positions(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___PositionView]:
+        """At most 200. An open position that is left out counts as zero, and keeps its last price."""
+
+    def __init__(
+        self,
+        *,
+        strategy: builtins.str = ...,
+        account: builtins.str = ...,
+        positions: collections.abc.Iterable[global___PositionView] | None = ...,
+        fault: builtins.str = ...,
+    ) -> None: ...
+    def ClearField(self, field_name: typing.Literal["account", b"account", "fault", b"fault", "positions", b"positions", "strategy", b"strategy"]) -> None: ...
+
+global___BotView = BotView
+
+@typing.final
+class PositionView(google.protobuf.message.Message):
+    DESCRIPTOR: google.protobuf.descriptor.Descriptor
+
+    SYMBOL_FIELD_NUMBER: builtins.int
+    POSITION_SIDE_FIELD_NUMBER: builtins.int
+    QUANTITY_FIELD_NUMBER: builtins.int
+    OPEN_BUY_FIELD_NUMBER: builtins.int
+    OPEN_SELL_FIELD_NUMBER: builtins.int
+    CLOSE_PRICE_FIELD_NUMBER: builtins.int
+    symbol: builtins.str
+    position_side: tenure.v1.common_pb2.PositionSide.ValueType
+    """Unset: BOTH."""
+    quantity: builtins.str
+    """Below zero if it is short."""
+    open_buy: builtins.str
+    """The quantity of the bot's open orders, whose fills `quantity` lacks. Empty: none."""
+    open_sell: builtins.str
+    close_price: builtins.str
+    """The price at which the bot will close the position at a loss. Unset: it wants no safety stop."""
+    def __init__(
+        self,
+        *,
+        symbol: builtins.str = ...,
+        position_side: tenure.v1.common_pb2.PositionSide.ValueType = ...,
+        quantity: builtins.str = ...,
+        open_buy: builtins.str = ...,
+        open_sell: builtins.str = ...,
+        close_price: builtins.str | None = ...,
+    ) -> None: ...
+    def HasField(self, field_name: typing.Literal["_close_price", b"_close_price", "close_price", b"close_price"]) -> builtins.bool: ...
+    def ClearField(self, field_name: typing.Literal["_close_price", b"_close_price", "close_price", b"close_price", "open_buy", b"open_buy", "open_sell", b"open_sell", "position_side", b"position_side", "quantity", b"quantity", "symbol", b"symbol"]) -> None: ...
+    def WhichOneof(self, oneof_group: typing.Literal["_close_price", b"_close_price"]) -> typing.Literal["close_price"] | None: ...
+
+global___PositionView = PositionView
 
 @typing.final
 class StateGuard(google.protobuf.message.Message):

@@ -838,6 +838,7 @@ class Order(google.protobuf.message.Message):
         - `unconfirmed`: the status or the filled quantity rests on a bot's report alone.
         - `closing`: a kill switch has sent the order to close a position, or to replace a stop that it has canceled.
           A stand-in stop has it too.
+        - `safety`: a safety stop, or the exit that is in a list with one.
         - `made_reducing`: the cluster has added `reduce_only`, because the order could pass only as an exit.
         - `cut`: the sale has exceeded its position by fees in the coin, so `quantity` is less than was asked for.
         - `activated`: a trailing TAKE_PROFIT on futures whose `stop_price` the mark price has reached. It gives cover.
@@ -1135,10 +1136,15 @@ class OcoRequest(google.protobuf.message.Message):
     TARGET_FIELD_NUMBER: builtins.int
     LIST_NAME_FIELD_NUMBER: builtins.int
     REQUEST_ID_FIELD_NUMBER: builtins.int
+    IS_SAFETY_FIELD_NUMBER: builtins.int
     list_name: builtins.str
     """A name for the list. Only the keys of the legs must be unique. Empty: the key of the stop leg."""
     request_id: builtins.bytes
     """As in SubmitRequest."""
+    is_safety: builtins.bool
+    """The stop leg is the position's safety stop, and no stop of the bot. Its end with the target is no lost stop. `list_name` is
+    ignored.
+    """
     @property
     def stop(self) -> global___NewOrder:
         """The stop leg, which limits the loss: STOP_LOSS or STOP_LOSS_LIMIT. Its `hold_ms` holds the list."""
@@ -1152,9 +1158,10 @@ class OcoRequest(google.protobuf.message.Message):
         target: global___OcoTarget | None = ...,
         list_name: builtins.str = ...,
         request_id: builtins.bytes = ...,
+        is_safety: builtins.bool = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["stop", b"stop", "target", b"target"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["list_name", b"list_name", "request_id", b"request_id", "stop", b"stop", "target", b"target"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["is_safety", b"is_safety", "list_name", b"list_name", "request_id", b"request_id", "stop", b"stop", "target", b"target"]) -> None: ...
 
 global___OcoRequest = OcoRequest
 
@@ -1434,8 +1441,9 @@ class AdoptRequest(google.protobuf.message.Message):
     @property
     def order_ids(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.int]:
         """At most 200. An order that has closed is adopted too, so that its bot can learn of its end. One that the strategy has adopted
-        before stays as it is. Without any, a dry run selects the open orders that the strategy can adopt; it fails with UNRECONCILED
-        while the account is not reconciled. A dry run also adds the other legs of order lists.
+        before stays as it is. Without any, a dry run selects the open orders that the strategy can adopt, and the filled Spot
+        orders that a restore has lost. It fails with UNRECONCILED while the account is not reconciled. A dry run also adds the other
+        legs of order lists.
         """
 
     @property

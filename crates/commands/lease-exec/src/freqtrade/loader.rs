@@ -16,14 +16,8 @@ const SCRIPT: &str = include_str!("loader.py");
 
 /// Returns `None` if the command's interpreter is not found, or gives no answer.
 pub(super) async fn ask(command: &[String]) -> Option<Configuration> {
-    let (interpreter, arguments) = interpreter_of(command)?;
-    let mut python = Command::new(&interpreter[0]);
-    python.args(&interpreter[1..]).args(["-c", SCRIPT]).args(arguments);
-    for name in LOGIN_VARIABLES {
-        python.env_remove(name);
-    }
-
-    let output = timeout(LOADER_WITHIN, python.stdin(Stdio::null()).kill_on_drop(true).output()).await;
+    let (mut python, arguments) = python(command, SCRIPT)?;
+    let output = timeout(LOADER_WITHIN, python.args(arguments).stdin(Stdio::null()).output()).await;
     let why = match output {
         Ok(Ok(output)) => match serde_json::from_slice(&output.stdout) {
             Ok(configuration) => return Some(configuration),
@@ -34,6 +28,17 @@ pub(super) async fn ask(command: &[String]) -> Option<Configuration> {
     };
     tracing::warn!(target: LOG_TARGET, why, "Freqtrade's loader gives no answer, so its strategy is not checked");
     None
+}
+
+/// Returns the command that runs a script with the bot's interpreter, and the arguments of Freqtrade.
+pub(super) fn python<'a>(command: &'a [String], script: &str) -> Option<(Command, &'a [String])> {
+    let (interpreter, arguments) = interpreter_of(command)?;
+    let mut python = Command::new(&interpreter[0]);
+    python.args(&interpreter[1..]).args(["-c", script]).kill_on_drop(true);
+    for name in LOGIN_VARIABLES {
+        python.env_remove(name);
+    }
+    Some((python, arguments))
 }
 
 /// Returns the interpreter with its flags, and the arguments of Freqtrade.

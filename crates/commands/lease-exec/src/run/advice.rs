@@ -27,11 +27,6 @@ pub(super) fn lacking_lines(configuration: &Configuration, account: &v1::Account
         r#""cancel_open_orders_on_exit": false"#,
         "or each hand-over cancels its orders",
     );
-    need(
-        settings["order_types"]["stoploss_on_exchange"] != true,
-        r#""stoploss_on_exchange": true"#,
-        "in order_types here or in the strategy, or no stop protects a position while no bot runs",
-    );
 
     let as_account = format!("as the account {}", account.id);
     let market = if account.futures.is_some() { "futures" } else { "spot" };
@@ -121,7 +116,7 @@ mod tests {
 
     #[test]
     fn only_lacking_lines_are_listed() {
-        let sound = json!({"initial_state": "running", "order_types": {"stoploss_on_exchange": true}});
+        let sound = json!({"initial_state": "running"});
         assert!(keys(sound.clone(), &v1::Account::default()).is_empty());
 
         let futures =
@@ -132,7 +127,7 @@ mod tests {
         let careless = json!({"cancel_open_orders_on_exit": true});
         assert_eq!(
             keys(careless, &v1::Account::default()),
-            ["initial_state: running", "cancel_open_orders_on_exit: false", "stoploss_on_exchange: true"]
+            ["initial_state: running", "cancel_open_orders_on_exit: false"]
         );
     }
 }

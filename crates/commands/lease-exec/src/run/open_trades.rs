@@ -6,27 +6,19 @@
 
 use std::path::Path;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 use cli_common::failure::{Exit, Failure};
-use rusqlite::{Connection, OpenFlags};
 use state_file::StateFiles;
 use tenure_client::{Client, v1};
 
 use super::desk::{Strategy, until_answered};
+use crate::freqtrade::trades::{self, OpenTrade};
 
 /// Share of a trade that its position may lack. Freqtrade takes the fee off some time after the fill.
 const FEE_SHARE_MAX: f64 = 0.01;
 
 /// The last flags of each command that is advised.
 const CONFIRMATION: &str = "--reason 'moving in' --yes";
-
-/// A row of Freqtrade's table `trades`. It stores amounts as floats.
-struct OpenTrade {
-    pair: String,
-    /// Negative if it is short.
-    amount: f64,
-    open_rate: f64,
-}
 
 pub(super) async fn check(
     client: &Client,
@@ -38,7 +30,7 @@ pub(super) async fn check(
     if !database.exists() || files.has_run_on(database) {
         return Ok(());
     }
-    let trades = read(database).with_context(|| format!("{} cannot be read", database.display()))?;
+    let trades = trades::read_file(database)?;
 
     let request = v1::PositionsRequest { account: strategy.account.id.clone(), ..Default::default() };
     let list =
@@ -46,20 +38,6 @@ pub(super) async fn check(
     let positions = until_answered(is_dry_run, list).await?.positions;
 
     Ok(compare(&trades, &positions, strategy)?)
-}
-
-fn read(database: &Path) -> rusqlite::Result<Vec<OpenTrade>> {
-    let connection = Connection::open_with_flags(database, OpenFlags::SQLITE_OPEN_READ_ONLY)?;
-    if !connection.table_exists(None, "trades")? {
-        return Ok(Vec::new());
-    }
-
-    let query = "SELECT pair, iif(is_short, -amount, amount), open_rate FROM trades WHERE is_open";
-    let mut rows = connection.prepare(query)?;
-    let trades = rows.query_map([], |row| {
-        Ok(OpenTrade { pair: row.get(0)?, amount: row.get(1)?, open_rate: row.get(2)? })
-    })?;
-    trades.collect()
 }
 
 fn compare(trades: &[OpenTrade], positions: &[v1::Position], strategy: &Strategy) -> Result<(), Failure> {
@@ -70,7 +48,10 @@ fn compare(trades: &[OpenTrade], positions: &[v1::Position], strategy: &Strategy
     let mut by_operator = Vec::new();
     let mut commands = Vec::new();
 
-    for OpenTrade { pair, amount, open_rate } in trades.iter().filter(|trade| trade.amount != 0.0) {
+    for OpenTrade { pair, direction, amount, open_rate, .. } in
+        trades.iter().filter(|trade| trade.amount != 0.0)
+    {
+        let amount = direction * amount;
         let symbol = strategy.symbol_of(pair);
         let rows = || positions.iter().filter(|row| Some(&*row.symbol) == symbol);
         let own = rows().filter(|row| row.strategy.as_ref() == Some(name));
@@ -79,7 +60,7 @@ fn compare(trades: &[OpenTrade], positions: &[v1::Position], strategy: &Strategy
             continue;
         }
 
-        excesses.push(format!("{} {pair} against a position of {}", plain(*amount), plain(held)));
+        excesses.push(format!("{} {pair} against a position of {}", plain(amount), plain(held)));
         match symbol {
             None => by_operator.push(format!("add {pair} to the strategy in the desk file")),
             // A futures position belongs to the strategy that has its symbol, so there is nothing to assign.
@@ -143,9 +124,10 @@ mod tests {
     fn outcome(rows: &str, held: &str) -> Result<(), Failure> {
         let file = tempfile::NamedTempFile::new().unwrap();
         let table =
-            "CREATE TABLE trades (pair, amount REAL, is_short, is_open, open_rate REAL DEFAULT 60000)";
+            "CREATE TABLE orders (ft_trade_id, ft_is_open, ft_order_side, ft_amount);
+            CREATE TABLE trades (id, pair, amount, is_short, is_open, open_rate DEFAULT 60000, stop_loss, liquidation_price)";
         let insert = format!("INSERT INTO trades (pair, amount, is_short, is_open) VALUES {rows}");
-        Connection::open(&file).unwrap().execute_batch(&format!("{table}; {insert}")).unwrap();
+        rusqlite::Connection::open(&file).unwrap().execute_batch(&format!("{table}; {insert}")).unwrap();
 
         let [symbol, base, quote] = ["BTCUSDT", "BTC", "USDT"].map(String::from);
         let strategy = Strategy {
@@ -159,7 +141,7 @@ mod tests {
             quantity: held.into(),
             ..Default::default()
         };
-        compare(&read(file.path()).unwrap(), &[position], &strategy)
+        compare(&trades::read_file(file.path()).unwrap(), &[position], &strategy)
     }
 
     #[test]

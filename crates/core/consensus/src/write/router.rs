@@ -614,7 +614,11 @@ mod tests {
             position_side: PositionSide::Both,
             holder: Holder::ByHand,
         };
-        let stop = Action::Order(Box::new(OrderAction::StandIn(StandIn { position, wall_ms: None })));
+        let stop = Action::Order(Box::new(OrderAction::StandIn(StandIn {
+            position,
+            decision: None,
+            wall_ms: None,
+        })));
         let batch = vec![Command::harmless(stop); 100];
         assert!(size(&batch) > SMALL_REQUEST_BYTES_MAX);
 

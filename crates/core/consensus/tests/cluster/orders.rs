@@ -76,6 +76,7 @@ pub fn draft(day_offset_minutes: i32) -> Draft {
             keep_stops: false,
             protect_positions: false,
             stop_required: None,
+            safety_stop_bps: None,
             standbys_min: 0,
         }],
         day_offset_minutes,

@@ -41,6 +41,28 @@ pub(super) const RUNBOOKS: &[Runbook] = &[
         manual: "stopping.md#when-a-bot-is-gone",
     },
     Runbook {
+        code: "stop_missing",
+        severity: "warning",
+        meaning: "A position of Freqtrade has no stop at the exchange, and the cluster cannot learn the bot's \
+                  stop price. If the bot stops, nothing limits the loss.",
+        steps: &[
+            "The problem says why Freqtrade's database cannot be read. Remove that cause.",
+            "Or set `safety_stop_bps` for the strategy, which needs no price of the bot.",
+        ],
+        manual: "protection.md#safety-stops",
+    },
+    Runbook {
+        code: "view_differs",
+        severity: "warning",
+        meaning: "A bot believes in another quantity than its position has. It does not manage the coins that \
+                  it does not know, and cannot sell those that are gone.",
+        steps: &[
+            "Compare the bot's trade with the fills in `tenure order list --account NAME --symbol SYMBOL`.",
+            "Correct the trade in the bot, or the position with the problem's `next`.",
+        ],
+        manual: "protection.md#a-bot-that-does-not-know-its-position",
+    },
+    Runbook {
         code: "stop_too_large",
         severity: "warning",
         meaning: "A Spot stop would sell more than its position. The rest would come from your holdings.",

@@ -274,6 +274,30 @@ pub const STAND_IN_WAIT_MS: u64 = 1_000;
 /// needs two while it moves its own. A part that needs a further one is the problem `stop_lost`.
 pub const STAND_INS_MAX: usize = 3;
 
+/// Distance of a safety stop beyond its bot's price without leverage, in basis points. A bot that lives sells
+/// before the market has moved so far. It is divided by the leverage, but no further than to the minimum.
+pub const SAFETY_MARGIN_BPS: u64 = 200;
+pub const SAFETY_MARGIN_BPS_MIN: u64 = 50;
+
+/// Least distance of a safety stop before the liquidation price, in basis points. The stop follows the last
+/// price, and the liquidation the mark price.
+pub const SAFETY_LIQUIDATION_BPS: u64 = 25;
+
+/// Change of its price for which a safety stop is not moved, in basis points. A liquidation price drifts.
+pub const SAFETY_TOLERANCE_BPS: u64 = 10;
+
+/// Time before a safety stop follows its bot's price towards the market. Each move costs the account an order.
+pub const SAFETY_FOLLOW_MS: u64 = 60_000;
+
+/// Maximum of `safety_stop_bps`.
+pub const SAFETY_STOP_BPS_MAX: u32 = 8_000;
+
+/// Loss from the entry price beyond which a bot's price means that it wants no stop, in basis points.
+pub const VIEW_DISTANCE_BPS_MAX: u64 = 8_000;
+
+/// Time for which a view also holds for a later bot that has stated none.
+pub const VIEW_RESTATED_MS_MAX: u64 = 120_000;
+
 /// Number of recently changed orders that are searched for the purchases after a sale by hand. Any other
 /// purchase counts as one from before it.
 pub const ORDERS_AFTER_SALE_BY_HAND_MAX: usize = 1000;

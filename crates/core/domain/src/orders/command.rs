@@ -21,6 +21,7 @@ use crate::orders::order::Sender;
 use crate::orders::reason::Reason;
 use crate::orders::reason_digest::feed_reasons;
 use crate::orders::report::Report;
+use crate::trading::protection::StopTerms;
 use crate::trading::scope::{PositionKey, Subject};
 use crate::{AccountId, Decimal, LeaseName, OrderKey, Serial, StateChange, StrategyId, Token};
 
@@ -193,8 +194,17 @@ pub struct StopStep {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StandIn {
     pub position: PositionKey,
+    /// Recorded before the step.
+    pub decision: Option<StopDecision>,
     /// Same as in [`Submit`].
     pub wall_ms: Option<i64>,
+}
+
+/// The leader's decision about the stop that the cluster owes a position.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct StopDecision {
+    /// `None`: the position wants no safety stop.
+    pub terms: Option<StopTerms>,
 }
 
 /// Answer to a command on an order.
@@ -324,7 +334,7 @@ impl OrderAction {
             }
             Self::Cancel(Cancel { by: Authority::Cluster, .. }) => FIXED_BYTES,
             Self::Amend(amend) => amend.lease.as_str().len() + NAME_BYTES_MAX + FIXED_BYTES,
-            // The name of the scope, and the account, the symbol and the strategy of the position.
+            // The name of the scope or the trader, and the account, the symbol and the strategy of the position.
             Self::Close(_) | Self::StopStep(_) | Self::StandIn(_) => 4 * NAME_BYTES_MAX + FIXED_BYTES,
             Self::Report(report) => report.bytes(),
             // An encoded id has at most ten bytes.

@@ -219,6 +219,7 @@ impl Strategy {
             keep_stops,
             protect_positions,
             stop_required,
+            safety_stop_bps,
             standbys_min,
             limits: _,
             symbol_limits: _,
@@ -233,6 +234,7 @@ impl Strategy {
             ("keep_stops", or_none(keep_stops.then_some(true))),
             ("protect_positions", or_none(protect_positions.then_some(true))),
             ("stop_required", or_none(*stop_required)),
+            ("safety_stop_bps", or_none(*safety_stop_bps)),
             ("standbys_min", or_none((*standbys_min > 0).then_some(standbys_min))),
         ]
     }

@@ -12,6 +12,12 @@ use crate::trading::scope::{PositionKey, SymbolSide};
 use crate::trading::total::Total;
 use crate::{Decimal, LogTime, Serial, StrategyId, TraderId};
 
+/// Trader of a safety stop, which no bot has asked for.
+pub const SAFETY_TRADER: &str = "tenure-safety-stop";
+
+/// Name of the OCO list of a bot's exit and a safety stop. It is too long for a bot at the exchange port.
+pub const SAFETY_LIST: &str = "tenure-safety-stop-beside-a-resting-exit";
+
 /// Records about the stops and exits of all positions.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Protection {
@@ -286,10 +292,21 @@ impl Watch {
     }
 }
 
+impl Intent {
+    /// Returns whether it is a bot's exit with a safety stop beside it, or that stop.
+    pub(crate) fn is_in_safety_list(&self) -> bool {
+        self.options.list_name.as_ref().is_some_and(|name| name.as_str() == SAFETY_LIST)
+    }
+}
+
 impl StopTerms {
     /// Returns the terms of a stop-loss. A futures take-profit is one once it trails, and its stop price has
     /// only activated it.
     pub(crate) fn of(stop: &Intent) -> Self {
+        if let Some(price) = stop.stop_price.filter(|_| stop.is_in_safety_list()) {
+            return Self::of_safety_stop(price);
+        }
+
         Self {
             trader: stop.trader.clone(),
             stop_price: stop.stop_price.filter(|_| stop.order_type.is_stop_loss()),
@@ -297,6 +314,20 @@ impl StopTerms {
             trailing_delta_bps: stop.options.trailing_delta_bps,
             working_type: stop.options.working_type,
         }
+    }
+
+    pub(crate) fn of_safety_stop(stop_price: Decimal) -> Self {
+        Self {
+            trader: SAFETY_TRADER.parse().expect("the name is valid"),
+            stop_price: Some(stop_price),
+            price: None,
+            trailing_delta_bps: None,
+            working_type: None,
+        }
+    }
+
+    pub(crate) fn is_safety(&self) -> bool {
+        self.trader.as_str() == SAFETY_TRADER
     }
 
     fn feed(&self, hasher: &mut Hasher) {

@@ -32,6 +32,8 @@ pub struct Strategy {
     /// Whether a position that stays without a stop is a problem in `tenure status`. `None`: it is, if that
     /// position or the previous one in its symbol has had a stop.
     pub stop_required: Option<bool>,
+    /// Greatest distance of a safety stop from the entry price, in basis points. 0: the strategy wants none.
+    pub safety_stop_bps: Option<u32>,
     /// Number of processes that must wait for the lease. Fewer are a problem in `tenure status`.
     pub standbys_min: u32,
     pub limits: Limits,
@@ -54,6 +56,7 @@ impl Strategy {
             keep_stops,
             protect_positions,
             stop_required,
+            safety_stop_bps,
             standbys_min,
             limits,
             symbol_limits,
@@ -84,6 +87,9 @@ impl Strategy {
         }
         if let Some(is_required) = stop_required {
             hasher.bytes(if *is_required { b"stop required" } else { b"stop optional" });
+        }
+        if let Some(bps) = safety_stop_bps {
+            hasher.bytes(b"safety stop").u64((*bps).into());
         }
     }
 }

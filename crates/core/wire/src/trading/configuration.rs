@@ -38,7 +38,7 @@ stored! {
     }
     Strategy as log::Strategy {
         id, accounts, lease, symbols, cancel_after_lease_loss_ms, keep_stops, protect_positions,
-        stop_required, standbys_min, limits, symbol_limits
+        stop_required, safety_stop_bps, standbys_min, limits, symbol_limits
     }
     Limits as log::Limits {
         price_collar_bps, quantity_max, notional_max, position_max, open_orders_max, message_rate,

@@ -7,7 +7,7 @@
 
 use domain::StrategyId;
 use domain::orders::OrderId;
-use domain::orders::command::StandIn;
+use domain::orders::command::{StandIn, StopDecision};
 use domain::trading::command::TradingAction;
 use domain::trading::protection::{
     Doubt, EndedStop, FailedExits, OwedStop, Protection, SalesByHand, StopEnd, StopHabit, StopTerms,
@@ -47,7 +47,8 @@ stored! {
     }
     OwedStop as row::OwedStop { terms, since: since_ns, attempts }
     StopTerms as row::StopTerms { trader, stop_price, price, trailing_delta_bps, working_type }
-    StandIn as log::StandIn { position, wall_ms }
+    StandIn as log::StandIn { position, decision, wall_ms }
+    StopDecision as log::StopDecision { terms }
     EndedStop as row::EndedStop { order, end, covered, uncovered }
     FailedExits as row::FailedExits { first_at: first_at_ns, last_at: last_at_ns, are_stops, cause }
 }

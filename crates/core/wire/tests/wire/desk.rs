@@ -254,6 +254,7 @@ pub(crate) fn draft() -> Draft {
             keep_stops: false,
             protect_positions: false,
             stop_required: None,
+            safety_stop_bps: None,
             standbys_min: 0,
         }],
         day_offset_minutes: -60,

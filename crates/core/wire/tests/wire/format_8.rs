@@ -1,8 +1,9 @@
 //! The formats that this build writes, and the levels that they need.
 
-use domain::orders::command::{OrderAction, StandIn};
+use domain::orders::command::{OrderAction, StandIn, StopDecision};
 use domain::trading::Subject;
 use domain::trading::command::TradingAction;
+use domain::trading::protection::StopTerms;
 use domain::{Action, Command, FeatureLevel, Key, LogTime, Stamp};
 use proptest::prelude::*;
 use prost::Message;
@@ -13,7 +14,7 @@ use crate::format::batch;
 
 fn new_action() -> impl Strategy<Value = Action> {
     let stand_in = (crate::any::trading::position_key(), any::<Option<i64>>())
-        .prop_map(|(position, wall_ms)| OrderAction::StandIn(StandIn { position, wall_ms }));
+        .prop_map(|(position, wall_ms)| OrderAction::StandIn(StandIn { position, decision: None, wall_ms }));
     prop_oneof![
         1 => crate::any::trading::suspension_action().prop_map(|action| Action::Trading(Box::new(action))),
         9 => crate::any::journal::action().prop_map(|action| Action::Trading(Box::new(action))),
@@ -45,6 +46,23 @@ proptest! {
     fn futures_commands_round_trip(
         action in prop_oneof![crate::any::futures::action(), crate::any::futures::protecting_action()]
     ) {
+        let batch = batch(vec![Command::harmless(action)]);
+        prop_assert_eq!(decode_payload(&encode_payload(&batch)), Ok(batch));
+    }
+
+    #[test]
+    fn decision_needs_level_9(position in crate::any::trading::position_key(), price in any::<Option<u32>>()) {
+        let terms = price.map(|price| StopTerms {
+            trader: "ann".parse().unwrap(),
+            stop_price: Some(u64::from(price).into()),
+            price: None,
+            trailing_delta_bps: None,
+            working_type: None,
+        });
+        let request = StandIn { position, decision: Some(StopDecision { terms }), wall_ms: None };
+        let action = Action::Order(Box::new(OrderAction::StandIn(request)));
+        prop_assert_eq!(required_level(&action), FeatureLevel(9));
+
         let batch = batch(vec![Command::harmless(action)]);
         prop_assert_eq!(decode_payload(&encode_payload(&batch)), Ok(batch));
     }

@@ -18,7 +18,9 @@ guarded! {
         renew(RenewRequest) -> RenewResponse = |guard, request| guard.lease(&request.name);
         stand_by(StandByRequest) -> StandByResponse = |guard, request| guard.lease(&request.name);
         read_state(ReadStateRequest) -> ReadStateResponse = |guard, request| guard.lease(&request.name);
-        write_state(WriteStateRequest, signs reason) -> WriteStateResponse = |guard, request| guard.lease(&request.name);
+        write_state(WriteStateRequest, signs reason) -> WriteStateResponse = |guard, request| {
+            guard.lease(&request.name).and(request.view.as_ref().map_or(Ok(()), |view| guard.account(&view.account)))
+        };
         report_holder(ReportHolderRequest) -> ReportHolderResponse = |guard, request| guard.lease(&request.name);
         hand_over(HandOverRequest, signs reason) -> HandOverResponse = |guard, request| guard.lease(&request.name);
         set_election(SetElectionRequest, signs reason) -> SetElectionResponse = |_, _| Ok(());

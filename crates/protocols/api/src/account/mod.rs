@@ -23,7 +23,7 @@ use wire::Method;
 use wire::v1::{self, account_service_server::AccountService};
 
 use self::selection::{Search, Selected};
-use crate::call::{has_applied, propose_trading, read_state, reused_request_id};
+use crate::call::{has_applied, local_header, propose_trading, read_state, reused_request_id};
 use crate::cluster::WallClock;
 use crate::faults::RequestErrors;
 use crate::refusal::{Reason, from_read, unknown_name};
@@ -136,9 +136,17 @@ impl AccountService for Accounts {
         request: Request<v1::PositionsRequest>,
     ) -> Result<Response<v1::PositionsResponse>, Status> {
         let filter = position::Filter::try_from(request.get_ref())?;
-        let (header, positions) =
-            self.read(|state, _| Ok(position::all_to_wire(state, filter.list(state)?))).await?;
-        Ok(Response::new(v1::PositionsResponse { header, positions }))
+        let list =
+            |state: &State| filter.list(state).map(|positions| position::all_to_wire(state, positions));
+        if !request.get_ref().last_known {
+            let (header, positions) = self.read(|state, _| list(state)).await?;
+            return Ok(Response::new(v1::PositionsResponse { header, positions, age_ms: None }));
+        }
+
+        let header = Some(local_header(&self.replica));
+        let state = self.replica.local();
+        let age_ms = state.wall_ms().map(|applied_ms| (self.wall_ms)().abs_diff(applied_ms));
+        Ok(Response::new(v1::PositionsResponse { header, positions: list(&state)?, age_ms }))
     }
 
     async fn adjust_position(
@@ -193,7 +201,7 @@ impl AccountService for Accounts {
                 let state = self.replica.local();
                 let positions =
                     position::all_to_wire(&state, position::in_symbol(&state, &key.account, &key.symbol));
-                Ok(Response::new(v1::PositionsResponse { header: Some(header), positions }))
+                Ok(Response::new(v1::PositionsResponse { header: Some(header), positions, age_ms: None }))
             }
             TradingAnswer::Unknown => Err(Reason::NotFound
                 .status(format!("{} has no lost stop; in hedge mode, name the position side", named(&key)))),

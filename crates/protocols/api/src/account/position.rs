@@ -1,14 +1,16 @@
 //! Lists positions, and parses and checks their adjustments. A malformed request is refused as `INVALID`,
 //! with all its errors.
 
-use domain::desk::protection::Cover;
+use std::collections::BTreeSet;
+
+use domain::desk::protection::{Cover, PositionStops, StopOwner, Survey};
 use domain::orders::PositionSide;
 use domain::trading::command::Adjustment;
 use domain::trading::futures::margin::{MarginView, PositionMargin};
 use domain::trading::position::Position;
 use domain::trading::{Holder, Market, PositionKey};
 use domain::trading::{Subject, Total, Unassigned};
-use domain::{AccountId, Decimal, OrderKey, State, StrategyId, Symbol};
+use domain::{AccountId, Decimal, OrderKey, State, StrategyId, Symbol, level};
 use tonic::Status;
 use wire::v1;
 
@@ -246,6 +248,8 @@ fn to_wire(state: &State, position: Position) -> v1::Position {
     let cover = Cover::of_row(state.desk(), &position);
     let entry_price = entry_price(state, &position);
     let own_quantity = own_quantity(state, &position);
+    let covered_by = covered_by(state, &position, cover);
+    let safety_stop_price = safety_stop_price(state, &position);
     let is_futures = state
         .trading()
         .configuration
@@ -301,7 +305,29 @@ fn to_wire(state: &State, position: Position) -> v1::Position {
         stop_price: cover.stop_price.map(|price| Total::from(price).to_string()),
         entry_price: entry_price.map(|price| Total::from(price).to_string()),
         own_quantity: own_quantity.map(|quantity| quantity.to_string()),
+        covered_by,
+        safety_stop_price: safety_stop_price.map(|price| Total::from(price).to_string()),
     }
+}
+
+/// Returns whose stops give a row its cover. That of an account is for the trades that belong to no strategy.
+fn covered_by(state: &State, position: &Position, cover: Cover) -> Vec<String> {
+    let owners = match key_of(position) {
+        _ if cover.quantity.is_zero() => BTreeSet::new(),
+        Some(key) => PositionStops::of(state.desk(), &key).owners(),
+        None => [StopOwner::Outside].into(),
+    };
+    owners.iter().map(ToString::to_string).collect()
+}
+
+fn safety_stop_price(state: &State, position: &Position) -> Option<Decimal> {
+    if state.level() < level::SAFETY_STOPS || position.quantity.is_zero() {
+        return None;
+    }
+
+    let strategy = state.trading().configuration.strategy(position.strategy.as_ref()?)?;
+    let survey = Survey::new((state.desk(), state.elections()), strategy, &position.account, state.now())?;
+    survey.safety_price(&key_of(position)?)
 }
 
 /// Returns the coins that a strategy certainly has in a Spot position.

@@ -45,14 +45,14 @@ pub(super) fn from_wire(configuration: &v1::Configuration, faults: &mut RequestE
 /// Gives a draft the safe values. Returns a warning if the feature level lacks one of its settings.
 pub(super) fn for_level(draft: Draft, level: FeatureLevel) -> (Draft, Option<String>) {
     let mut draft = draft.with_safe_defaults();
-    if level >= level::SAFE_DEFAULTS || !draft.has_opt_outs() {
+    if level >= level::SAFE_DEFAULTS || !draft.needs_level_9() {
         return (draft, None);
     }
 
-    draft.drop_opt_outs();
+    draft.drop_settings_of_level_9();
     let warning = format!(
-        "long_only = false and stop_required = false need feature level {}, and are left out; apply the desk again after \
-         `tenure upgrade finish`",
+        "long_only = false, stop_required = false and safety_stop_bps need feature level {}, and are left out; apply \
+         the desk again after `tenure upgrade finish`",
         level::SAFE_DEFAULTS
     );
     (draft, Some(warning))
@@ -240,6 +240,7 @@ fn strategy(strategy: &v1::Strategy, faults: &mut RequestErrors) -> Option<Strat
         keep_stops: false,
         protect_positions: false,
         stop_required: strategy.stop_required,
+        safety_stop_bps: strategy.safety_stop_bps,
         standbys_min: strategy.standbys_min,
         limits: limits_of_all,
         symbol_limits,
@@ -385,6 +386,7 @@ fn strategy_to_wire(strategy: &Strategy) -> v1::Strategy {
         keep_stops: strategy.keep_stops,
         protect_positions: strategy.protect_positions,
         stop_required: strategy.stop_required,
+        safety_stop_bps: strategy.safety_stop_bps,
         standbys_min: strategy.standbys_min,
         limits: Some(limits_to_wire(&strategy.limits)),
         symbol_limits: symbol_limits_to_wire(&strategy.symbol_limits),

@@ -8,6 +8,7 @@ use domain::orders::intent::Intent;
 use domain::orders::oco::{Oco, Target};
 use domain::orders::order::Sender;
 use domain::orders::{OrderType, Side};
+use domain::trading::protection::SAFETY_LIST;
 use tonic::Status;
 use tonic_types::StatusExt;
 use wire::v1;
@@ -107,8 +108,8 @@ fn name_target(refused: Status, stop: &Intent, target: &Intent) -> Status {
 
 /// Parses a list. Returns `None` if it is malformed, after adding the errors.
 fn parse(request: &v1::OcoRequest, sender: Sender, faults: &mut RequestErrors) -> Option<SubmitOco> {
-    let v1::OcoRequest { stop, target, list_name, request_id: _ } = request;
-    let name = faults.filter("list_name", list_name);
+    let v1::OcoRequest { stop, target, list_name, is_safety, request_id: _ } = request;
+    let name = faults.filter("list_name", if *is_safety { SAFETY_LIST } else { list_name });
     for (leg, is_missing) in [("stop", stop.is_none()), ("target", target.is_none())] {
         if is_missing {
             faults.add_error(leg, "missing");

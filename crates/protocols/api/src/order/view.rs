@@ -58,6 +58,9 @@ const ACTIVATED: &str = "activated";
 /// Flag of an order that a kill switch has sent to close a position.
 const CLOSING: &str = "closing";
 
+/// Flag of a safety stop, and of the exit beside one.
+const SAFETY: &str = "safety";
+
 /// A consistent view of the state, from which orders are converted.
 #[derive(Clone, Copy)]
 pub(super) struct View<'a> {
@@ -261,6 +264,7 @@ impl View<'_> {
             order.is_adopted().then_some(ADOPTED),
             is_protective.then_some(PROTECTIVE_STOP),
             order.is_closing.then_some(CLOSING),
+            (protection::is_safety_stop(order) || protection::is_in_safety_list(order)).then_some(SAFETY),
             order.intent().is_some_and(|intent| intent.options.made_reducing).then_some(MADE_REDUCING),
             order.intent().and_then(|intent| intent.options.asked_quantity).map(|_| CUT),
             order.is_activated.then_some(ACTIVATED),

@@ -9,6 +9,7 @@ mod advice;
 mod amend;
 mod assign;
 mod audits;
+mod bot_view;
 mod config;
 mod decisions;
 mod fixture;

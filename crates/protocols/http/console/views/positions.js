@@ -90,6 +90,7 @@ function quantities(rows) {
       ["Profit", (row) => priced(row, profit(row.profit, instrumentOf(row).quote)), "number"],
       ["Covered", (row) => amount(row.covered_quantity, instrumentOf(row).base), "number"],
       ["Stop", (row) => price(row.stop_price, instrumentOf(row)), "number"],
+      ["Stop by", (row) => row.covered_by.join(", ")],
     ],
     "No position matches.",
   );

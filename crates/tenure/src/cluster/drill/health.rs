@@ -64,6 +64,8 @@ pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
         | Code::SettingsDiffer
         | Code::StopFailed
         | Code::StopLost
+        | Code::StopMissing
+        | Code::ViewDiffers
         | Code::StopTooLarge
         | Code::ExchangeClockSkew
         | Code::LossLimitReached

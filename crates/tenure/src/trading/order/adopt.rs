@@ -51,7 +51,7 @@ pub(super) async fn run(client: &Client, adopt: Adopt, format: Format) -> Result
 
     let v1::AdoptRequest { account, strategy, .. } = &names;
     if planned.orders.is_empty() {
-        warn(format!("account {account} has no open order that strategy {strategy} could adopt"));
+        warn(format!("account {account} has no order that strategy {strategy} could adopt"));
     }
     if dry_run || planned.orders.is_empty() {
         return print(&planned, format);

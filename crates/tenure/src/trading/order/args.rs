@@ -81,7 +81,7 @@ pub enum Order {
         #[arg(long)]
         reason: String,
     },
-    /// Give a strategy the open orders that were placed by hand, by its bot before it moved here, or after a
+    /// Give a strategy the orders that were placed by hand, by its bot before it moved here, or after a
     /// restored backup. Its bot then finds them under the ids that it knew. Needs --reason.
     Adopt(Adopt),
     /// Cancel an order and submit its replacement. Both are authorised or neither, but the exchange can

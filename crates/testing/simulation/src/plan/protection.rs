@@ -127,6 +127,8 @@ pub struct Habits {
     pub uses_lists: bool,
     /// Whether it sells what it has bought although its stop or a flatten has done so already.
     pub misses_fills: bool,
+    /// Whether it places no stop, and only states the price at which it will close.
+    pub has_stop_in_memory: bool,
 }
 
 /// Fault of the cluster, of the exchange or of a bot.
@@ -228,6 +230,21 @@ impl Plan {
             protection: Some(protection),
             ..Self::from_seed(seed)
         }
+    }
+
+    /// Lets the bots of such a plan keep their stops in their memory, as Freqtrade does by default.
+    #[must_use]
+    pub fn with_stops_in_memory(mut self) -> Self {
+        for bot in self.protection.iter_mut().flat_map(|protection| &mut protection.bots) {
+            *bot = Habits {
+                has_stop_in_memory: true,
+                stop_kind: StopKind::Plain,
+                repairs_stop: false,
+                adopted_until_ms: None,
+                ..*bot
+            };
+        }
+        self
     }
 }
 
@@ -369,6 +386,7 @@ impl Habits {
             cancels_once: false,
             uses_lists: false,
             misses_fills: false,
+            has_stop_in_memory: false,
         }
     }
 

@@ -18,7 +18,37 @@ use crate::seeds::{Regressions, of_the_code};
 /// Flag of the simulation for such a run.
 pub(crate) const FLAG: &str = "--protection";
 
-const REGRESSIONS: Regressions = Regressions("crates/testing/simulation/protection-seeds.txt");
+/// The bots of a run.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Bots {
+    /// They place their stops, at this feature level or at the newest.
+    WithStops(Option<u32>),
+    /// They keep them in their memory, and depend on safety stops.
+    InMemory,
+}
+
+impl Bots {
+    pub(crate) fn of(is_in_memory: bool, level: Option<u32>) -> Self {
+        if is_in_memory { Self::InMemory } else { Self::WithStops(level) }
+    }
+
+    fn level(self) -> Option<u32> {
+        if let Self::WithStops(level) = self { level } else { None }
+    }
+
+    fn regressions(self) -> Regressions {
+        Regressions(match self {
+            Self::WithStops(_) => "crates/testing/simulation/protection-seeds.txt",
+            Self::InMemory => "crates/testing/simulation/in-memory-seeds.txt",
+        })
+    }
+
+    /// Returns the flags of the simulation.
+    fn flags(self) -> Vec<String> {
+        let in_memory = (self == Self::InMemory).then(|| "--in-memory".to_owned());
+        [FLAG.to_owned()].into_iter().chain(level_flags(self.level())).chain(in_memory).collect()
+    }
+}
 
 /// Number of fixed seeds in a test run, and of fresh ones in a whole one.
 pub(crate) const SEEDS: u64 = 12;
@@ -33,21 +63,21 @@ const SITUATION: &str = "seeds_with_";
 /// Runs the seeds that once failed, `count` others, and the first of those again. Returns whether none has
 /// found harm, and whether a long run has reached every situation. Without `first` the seeds follow the
 /// committed code.
-pub(crate) fn many(program: &Path, count: u64, first: Option<u64>, level: Option<u32>) -> Result<bool> {
+pub(crate) fn many(program: &Path, count: u64, first: Option<u64>, bots: Bots) -> Result<bool> {
     let first = first.map_or_else(of_the_code, Ok)?;
-    let flags = flags(level);
+    let (flags, level) = (bots.flags(), bots.level());
     let started = Instant::now();
-    let runs = run_all(program, &flags, &with_regressions(&REGRESSIONS, first, count, level)?)?;
+    let runs = run_all(program, &flags, &with_regressions(&bots.regressions(), first, count, level)?)?;
     let is_deterministic = repeats(program, &flags, first, &runs)?;
 
     let failed = print_failures(&runs, &flags);
     if level.is_none() {
-        keep_failures(&REGRESSIONS, &runs, first)?;
+        keep_failures(&bots.regressions(), &runs, first)?;
     }
     print_findings(&runs);
 
-    // Some situations need the newest feature level.
-    let missed = if level.is_none() { missed_situations(&runs) } else { Vec::new() };
+    // Some situations need the newest feature level, and stops of the bots.
+    let missed = if bots == Bots::WithStops(None) { missed_situations(&runs) } else { Vec::new() };
     for situation in &missed {
         println!("no seed has reached the situation {situation}, so the run proves nothing about it");
     }
@@ -76,13 +106,8 @@ fn missed_situations(runs: &[Run]) -> Vec<String> {
 }
 
 /// Runs one seed and shows its output.
-pub(crate) fn one(program: &Path, seed: u64, level: Option<u32>) -> Result<bool> {
-    succeeds(Command::new(program).args(flags(level)).args(["--seed", &seed.to_string()]))
-}
-
-/// Returns the flags of the simulation for a run of protection, at this feature level or at the newest.
-fn flags(level: Option<u32>) -> Vec<String> {
-    [FLAG.to_owned()].into_iter().chain(level_flags(level)).collect()
+pub(crate) fn one(program: &Path, seed: u64, bots: Bots) -> Result<bool> {
+    succeeds(Command::new(program).args(bots.flags()).args(["--seed", &seed.to_string()]))
 }
 
 /// Prints the sums over the summaries of all runs, and for each kind of harm the first seed that shows it.

@@ -548,6 +548,7 @@ pub(crate) fn draft(symbols: usize) -> Draft {
         keep_stops: false,
         protect_positions: false,
         stop_required: None,
+        safety_stop_bps: None,
         standbys_min: 0,
     };
 

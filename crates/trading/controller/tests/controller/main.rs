@@ -29,6 +29,7 @@ mod prices;
 mod reachability;
 mod replace;
 mod rules;
+mod safety_stops;
 mod silent_stream;
 mod stand_ins;
 mod standby;

@@ -19,17 +19,17 @@ use crate::futures::harness::{ALGO_ORDER, SYMBOL, exit, own_rows, stop_loss, tot
 use crate::harness::{Harness, authorized_order, parse, refusal_reasons};
 use crate::symbols::within;
 
-const MARKETS: [Market; 2] = [Market::Spot, Market::Linear];
+pub(crate) const MARKETS: [Market; 2] = [Market::Spot, Market::Linear];
 
 /// A bot that holds 1 with a stop at 90, and has a resting entry for 1 more.
-struct Bot {
-    harness: Harness,
-    market: Market,
+pub(crate) struct Bot {
+    pub(crate) harness: Harness,
+    pub(crate) market: Market,
     stop: OrderId,
-    entry: OrderId,
+    pub(crate) entry: OrderId,
 }
 
-fn protect(desk: &mut Draft) {
+pub(crate) fn protect(desk: &mut Draft) {
     desk.strategies[0].protect_positions = true;
     for instrument in desk.venues[0].symbols.values_mut() {
         instrument.order_types.insert(OrderType::StopLoss);
@@ -38,6 +38,12 @@ fn protect(desk: &mut Draft) {
 
 impl Bot {
     async fn start(market: Market) -> Self {
+        let mut bot = Self::without_stop(market).await;
+        bot.stop = bot.place_stop(bot.of_entries(1), "90").await;
+        bot
+    }
+
+    pub(crate) async fn without_stop(market: Market) -> Self {
         let mut harness = match market {
             Market::Spot => Harness::with_slow_heartbeat(json!({}), 5).await,
             Market::Linear => Harness::one_way_futures().await,
@@ -47,13 +53,12 @@ impl Bot {
         let (stop, entry) = (OrderId(Serial(0)), harness.place_resting_with(|_| ()).await);
         let mut bot = Self { harness, market, stop, entry };
         bot.fill(bot.entry).await;
-        bot.stop = bot.place_stop(bot.of_entries(1), "90").await;
         bot.entry = bot.harness.place_resting_with(|_| ()).await;
         bot
     }
 
     /// Returns what a number of entries leaves. On Spot each pays its fee in the coins.
-    fn of_entries(&self, count: usize) -> &'static str {
+    pub(crate) fn of_entries(&self, count: usize) -> &'static str {
         let quantities = if self.market == Market::Spot { ["0.999", "1.998"] } else { ["1", "2"] };
         quantities[count - 1]
     }
@@ -67,7 +72,7 @@ impl Bot {
             .await
     }
 
-    async fn fill(&self, order: OrderId) {
+    pub(crate) async fn fill(&self, order: OrderId) {
         match self.market {
             Market::Spot => self.harness.end_at_exchange("/fill", SYMBOL, order).await,
             Market::Linear => self.harness.fill_futures(order).await,
@@ -98,7 +103,7 @@ impl Bot {
     }
 
     /// Returns the open stops in the exchange's ledger.
-    async fn stops(&self) -> Vec<String> {
+    pub(crate) async fn stops(&self) -> Vec<String> {
         let ledger = self.harness.call_simulator("GET", "/ledger", Value::Null).await;
         let (rows, [status, quantity, price]) = match self.market {
             Market::Spot => (&ledger["orders"], ["status", "origQty", "stopPrice"]),
@@ -109,7 +114,7 @@ impl Bot {
         open.map(|stop| format!("{} at {}", total(&stop[quantity]), total(&stop[price]))).collect()
     }
 
-    async fn until_stops(&self, seconds: u64, expected: &[String]) {
+    pub(crate) async fn until_stops(&self, seconds: u64, expected: &[String]) {
         let what = format!("{expected:?} on {:?}", self.market);
         within(seconds, &what, async || self.stops().await == expected).await;
     }
@@ -120,7 +125,7 @@ impl Bot {
         self.until_stops(seconds, &[stop.clone(), stop]).await;
     }
 
-    async fn has_lost_stop(&self) -> bool {
+    pub(crate) async fn has_lost_stop(&self) -> bool {
         let state = self.harness.leading().await.local();
         let problems = status::risk_problems(state.desk(), state.wall_ms().unwrap_or_default());
         problems.iter().any(|problem| matches!(problem, RiskProblem::StopLost { .. }))
@@ -135,6 +140,24 @@ async fn fill_alone_brings_a_stand_in() {
         bot.set_kill_switch(true).await;
         bot.fill(bot.entry).await;
         bot.until_stand_in(5).await;
+    }
+}
+
+/// A lost quorum stops the bot, and the log learns of the fill only after its lease has ended.
+#[tokio::test(start_paused = true)]
+async fn fill_after_a_failure_brings_a_stand_in() {
+    for market in MARKETS {
+        for is_failure in [true, false] {
+            let bot = Bot::start(market).await;
+            let key = LeaseName::new("desk").expect("a name").key();
+            bot.harness
+                .propose(Action::Release { key, holder: (*b"bot").into(), token: None, is_failure })
+                .await;
+
+            bot.fill(bot.entry).await;
+            sleep(Duration::from_secs(5)).await;
+            assert_eq!(bot.stops().await.len(), if is_failure { 2 } else { 1 }, "{market:?}");
+        }
     }
 }
 

@@ -46,8 +46,9 @@ impl Port {
             return coins;
         }
 
-        let is_own_stop =
-            |order: &&Arc<Order>| order.is_closing && order.terms.has_trigger() && order.stage.is_placed();
+        let is_own_stop = |order: &&Arc<Order>| {
+            order.is_closing && !order.is_beside_exit && order.terms.has_trigger() && order.stage.is_placed()
+        };
         for stop in self.view.unclosed().iter().filter(is_own_stop) {
             if let Some(instrument) = self.last_desk().rules.get(&stop.terms.symbol) {
                 *coins.0.entry(instrument.base.clone()).or_default() +=

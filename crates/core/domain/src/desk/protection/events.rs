@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{allowance, doubts, failed_exits, fills, incidents, oversold, owed_stops, stop_habits, watches};
 use crate::desk::DeskMut;
+use crate::orders::command::StopDecision;
 use crate::orders::{Intent, Order, OrderId, Reason};
 use crate::trading::incident::IgnoredPrice;
 use crate::trading::protection::StopEnd;
@@ -68,6 +69,8 @@ pub(crate) enum Event<'a> {
     LiftAbandoned(&'a PositionKey),
     /// An operator accepts that a position has lost its stop.
     LossAcknowledged(&'a PositionKey),
+    /// The leader has decided which stop of the cluster a position needs.
+    Decided(&'a PositionKey, StopDecision),
     /// The leader makes an attempt to place the stop that a position is owed.
     PlacingStandIn(&'a PositionKey),
     /// A command may have engaged a switch, set a mode, opened a breaker or blocked trading.
@@ -105,6 +108,8 @@ pub(crate) enum Event<'a> {
 /// Follows an event.
 pub(crate) fn on(desk: &mut DeskMut<'_>, event: Event<'_>) {
     match event {
+        // An exit that fails with a safety stop beside it is sent again alone.
+        Event::Refused { intent, .. } if intent.is_in_safety_list() => {}
         Event::Refused { intent, overlap, reasons } => {
             failed_exits::note_refusal(desk, intent, overlap, reasons);
             incidents::note_refused_exit(desk, intent, overlap, reasons);
@@ -149,7 +154,11 @@ pub(crate) fn on(desk: &mut DeskMut<'_>, event: Event<'_>) {
             owed_stops::note_fills(desk, before, order);
 
             // An order that was closed before has been judged then.
-            if before.end_at_venue().is_none() && desk.view().is_under_protection(order.account()) {
+            let is_sent_again = super::is_in_safety_list(order) && !order.venue.is_alive();
+            if before.end_at_venue().is_none()
+                && !is_sent_again
+                && desk.view().is_under_protection(order.account())
+            {
                 watches::note_closed_order(desk, order);
                 failed_exits::note_outcome(desk, before, order);
                 owed_stops::note_unsent_order(desk, order);
@@ -177,6 +186,7 @@ pub(crate) fn on(desk: &mut DeskMut<'_>, event: Event<'_>) {
             watches::note_acknowledgement(desk, position);
             owed_stops::review(desk, position);
         }
+        Event::Decided(position, StopDecision { terms }) => owed_stops::note_decision(desk, position, terms),
         Event::PlacingStandIn(position) => owed_stops::count_attempt(desk, position),
         Event::ControlsChanged => owed_stops::note_obstacles(desk),
         Event::MassCancelBegun => owed_stops::review_all(desk),

@@ -77,6 +77,7 @@ pub(crate) fn reverses_without_stop(desk: DeskView<'_>, intent: &Intent) -> bool
     let is_stop = |order: &&Row| {
         order.stop_kind().is_some_and(|kind| kind != StopKind::TakeProfit)
             && order.side() == Some(intent.side)
+            && !super::is_safety_stop(order)
     };
     desk.clock.level >= level::REVERSALS_WITHOUT_STOPS
         && desk.risk().limits_reversals(intent)

@@ -7,7 +7,10 @@
 
 use std::collections::BTreeSet;
 
-use super::{Counted, LostStop, PositionStops, lost_stop, lost_stops, position_stops, stop_habits, watches};
+use super::{
+    Counted, LostStop, PositionStops, lost_stop, lost_stops, position_stops, safety_stops, stop_habits,
+    watches,
+};
 use crate::desk::{DeskMut, DeskView};
 use crate::limits::{ORDERS_BEFORE_LATE_ENTRY_MAX, STAND_IN_WAIT_MS, UNCOVERED_MS_MAX};
 use crate::orders::order::Sender;
@@ -229,6 +232,24 @@ pub(super) fn note_recovered(desk: &mut DeskMut<'_>) {
     }
 }
 
+/// Follows the leader's decision that a position needs a stop with these terms, or with `None` no safety stop.
+pub(super) fn note_decision(desk: &mut DeskMut<'_>, key: &PositionKey, terms: Option<StopTerms>) {
+    match terms {
+        Some(terms) if owed_stop(desk.view(), key).is_none() => {
+            let owed = OwedStop { terms, since: desk.clock.now, attempts: 0 };
+            watches::change_watch(desk, key, |watch| watch.owed_stop = Some(owed));
+            review(desk, key);
+        }
+        None if owed_stop(desk.view(), key).is_some_and(|owed| owed.terms.is_safety()) => forget(desk, key),
+        _ => {}
+    }
+}
+
+/// Returns whether a bot can still mean to place the stop that has become due at this time.
+pub(super) fn is_due_recently(desk: DeskView<'_>, due_at: LogTime) -> bool {
+    desk.clock.now < due_at.plus_ms(UNCOVERED_MS_MAX)
+}
+
 /// Returns the positions that a change of the desk has moved while their next stop was due.
 pub(super) fn moved_before_their_stop(desk: DeskView<'_>) -> Vec<PositionKey> {
     let moved =
@@ -300,7 +321,7 @@ fn owe(desk: &mut DeskMut<'_>, key: &PositionKey, asked: Option<StopTerms>) {
 }
 
 /// Returns whether a position is protected, and no operator has decided that it goes without a stop.
-fn can_be_owed(desk: DeskView<'_>, key: &PositionKey) -> bool {
+pub(super) fn can_be_owed(desk: DeskView<'_>, key: &PositionKey) -> bool {
     if desk.clock.level < level::STAND_IN_STOPS || key.holder.strategy().is_none() || !desk.protects(key) {
         return false;
     }
@@ -322,7 +343,7 @@ fn can_be_owed(desk: DeskView<'_>, key: &PositionKey) -> bool {
 
 /// Returns the terms of the last stop that the bot has sent for a position; `None` if that still awaits its
 /// activation, because the bot then wants no cover yet.
-fn last_terms(desk: DeskView<'_>, key: &PositionKey) -> Option<StopTerms> {
+pub(super) fn last_terms(desk: DeskView<'_>, key: &PositionKey) -> Option<StopTerms> {
     let canceled = canceled_by_bot(desk, key).and_then(|id| desk.orders.get(id));
     let candidates = open_stops(desk, key).into_iter().chain(canceled);
 
@@ -436,6 +457,7 @@ pub(super) fn note_cancel(desk: &mut DeskMut<'_>, order: &Order, end: StopEnd) {
     let key = order.position_key();
     match end {
         _ if !order.may_be_stop_loss() => {}
+        StopEnd::ByBot if safety_stops::is_safety_stop(order) => {}
         StopEnd::ByBot if can_be_owed(desk.view(), &key) => expect_next_stop(desk, &key),
         StopEnd::ByOperator => forget(desk, &key),
         _ => {}
@@ -446,9 +468,22 @@ pub(super) fn note_cancel(desk: &mut DeskMut<'_>, order: &Order, end: StopEnd) {
 /// each lot has still lost the one that was refused.
 pub(super) fn review(desk: &mut DeskMut<'_>, key: &PositionKey) {
     let view = desk.view();
-    if owed_stop(view, key).is_some() && !(can_be_owed(view, key) && lacks_cover(view, key)) {
+    let is_unpaid = |owed| lacks_cover(view, key) || awaits_renewal(view, key, owed);
+    if owed_stop(view, key).is_some_and(|owed| !(can_be_owed(view, key) && is_unpaid(owed))) {
         forget(desk, key);
     }
+}
+
+/// Returns whether a debt is for a safety stop that must move, and the venue has shown none since.
+fn awaits_renewal(desk: DeskView<'_>, key: &PositionKey, owed: &OwedStop) -> bool {
+    if !owed.terms.is_safety() {
+        return false;
+    }
+
+    let stops = safety_stops::lone_safety_stops(desk, key);
+    let is_new =
+        |stop: &&Row| stop.venue.is_alive() && stop.authorization.is_some_and(|it| it.at >= owed.since);
+    !stops.is_empty() && !stops.iter().any(is_new)
 }
 
 pub(super) fn review_all(desk: &mut DeskMut<'_>) {

@@ -28,7 +28,7 @@ use crate::trading::protection::StopEnd;
 use crate::trading::{Holder, Market, PositionKey, Total};
 
 pub(crate) use cover::Counted;
-pub use cover::Cover;
+pub use cover::{Cover, StopOwner};
 
 /// The stops of one position. It is computed from the open orders, and never stored.
 pub struct PositionStops<'a> {

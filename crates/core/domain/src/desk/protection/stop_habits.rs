@@ -3,7 +3,7 @@
 //! A bot that protected its last trade and not the present one has probably failed. A bot that has gone
 //! through a whole trade without a stop does not want one.
 
-use super::{Counted, PositionStops};
+use super::{Counted, PositionStops, is_safety_stop};
 use crate::desk::{DeskMut, DeskView};
 use crate::level;
 use crate::orders::Order;
@@ -46,6 +46,7 @@ pub(super) fn note_stop(desk: &mut DeskMut<'_>, order: &Order) {
 
     if let Some(key) =
         super::position_behind(desk.view(), order).filter(|key| key.holder.strategy().is_some())
+        && !is_safety_stop(order)
     {
         let habit = StopHabit { side: Some(desk.risk().closing_side(&key)), has_had_stop: true };
         desk.trading.protection.stop_habits.insert(key, habit);

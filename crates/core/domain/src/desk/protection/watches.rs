@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use super::stop_habits::{self, requires_stop};
-use super::{Counted, Cover, PositionStops, incidents, lost_stops, position_stops};
+use super::{Counted, Cover, PositionStops, incidents, lost_stops, position_stops, safety_stops};
 use crate::desk::{DeskMut, DeskView};
 use crate::limits::UNCOVERED_MS_MAX;
 use crate::orders::{Intent, Order, OrderId, Status, StopKind};
@@ -44,6 +44,12 @@ pub(super) fn note_ended_order(desk: &mut DeskMut<'_>, order: &Order, end: StopE
 /// Records in the position's watch that a stop has ended, and the cover that must come back. A stop whose
 /// loss uncovers only dust is ignored.
 fn note_ended_stop(desk: &mut DeskMut<'_>, stop: &Order, end: StopEnd) {
+    // A safety stop is meant to go for its bot's orders, and with the first fill of the exit beside it.
+    let is_meant = end == StopEnd::ByBot || (end == StopEnd::AtExchange && stop.other_leg().is_some());
+    if is_meant && safety_stops::is_safety_stop(stop) {
+        return;
+    }
+
     let Some(key) = position_stops::position_behind(desk.view(), stop) else { return };
     let stops = PositionStops::of(desk.view(), &key);
     let remaining = Counted::ConfirmedExcept(stop.id);

@@ -4,7 +4,7 @@
 //! |---|---|
 //! | an operator | any order |
 //! | the cluster | the orders of a mass cancel, a lost lease or a suspension, but none that these keep |
-//! | a bot | those under its lease, unless the mode is `halted` or it [must keep the stop][keep] |
+//! | a bot | those under its lease but a safety stop, unless the mode is `halted` or it [must keep it][keep] |
 //!
 //! A cancel can fail, and reach the exchange minutes later. So while a protected position depends on a stop,
 //! its bot's cancel must pass the check at every repetition, whether the bot or the cluster makes it. A kill
@@ -97,6 +97,9 @@ fn reasons_against_cancel(
     wall_ms: i64,
 ) -> Vec<Reason> {
     let (name, token) = match by {
+        Authority::Lease { .. } if order.is_closing && protection::is_safety_stop(order) => {
+            return vec![Reason::NotPermitted(Field::Order)];
+        }
         Authority::Lease { lease, token } => (lease, token),
         Authority::Cluster if !is_for_cluster_to_cancel(desk, order) => {
             return vec![Reason::NotPermitted(Field::Order)];

@@ -10,7 +10,7 @@
 //! impossible.
 
 use super::{authorization, cancel, stand_in};
-use crate::desk::protection::PositionStops;
+use crate::desk::protection::{self, PositionStops};
 use crate::desk::{DeskMut, DeskView, bots, kill_switch, order_store};
 use crate::limits::FLATTEN_ROUNDS_MAX;
 use crate::orders::command::{OrderAnswer, StopStep};
@@ -264,6 +264,14 @@ pub(super) fn stops_unknown_to_bot(
         let is_open = stop.end_at_venue().is_none();
         kill_switch::may_be_of_cluster(desk, stop) && is_open && desk.is_gateway_order(stop)
     });
+
+    // A safety stop has no record while the exchange replaces it.
+    if !stops.is_empty() {
+        let mut renewed = protection::lone_safety_stops(desk, key);
+        renewed.retain(|stop| stops.iter().all(|listed| listed.id != stop.id));
+        stops.extend(renewed.into_iter().cloned());
+    }
+
     stops.extend(restored_stops_of(desk, key));
     stops.extend(unclaimed_stops_of(desk, key));
     stops.retain(|stop| replaced.is_none_or(|old| old.id != stop.id));

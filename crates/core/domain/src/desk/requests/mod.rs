@@ -1,8 +1,8 @@
 //! Requests to the exchange: each is checked, and then authorised or refused.
 //!
 //! Bots ask to [`submit`], [`cancel`], [`replace`] and [`amend`]. A flatten asks to [`close`] a position, and
-//! to [`lift`] its stops. The leader asks for the [`stand_in`] stops that the cluster owes. All new orders
-//! end in [`authorization`], and [`sending`] checks them once more before their first byte leaves.
+//! to [`lift`] its stops. The leader asks for the [`stand_in`] stops that the cluster owes, and renews each
+//! [`safety_stop`]. All new orders end in [`authorization`], and [`sending`] checks them once more before their first byte leaves.
 //! [`failures`] counts the valid orders that fail.
 //!
 //! A refused request leaves the orders as they are.
@@ -16,6 +16,7 @@ mod failures;
 mod lift;
 mod replace;
 mod resize;
+mod safety_stop;
 mod sending;
 mod stand_in;
 mod submit;
@@ -32,5 +33,5 @@ pub(crate) use close::close_position;
 pub(crate) use failures::{attempt_of, awaits_result, count_attempt, count_rejection, end_past_streaks};
 pub(crate) use lift::{end_lifts, step_stop};
 pub(crate) use replace::replace_order;
-pub(crate) use stand_in::step_stand_in;
+pub(crate) use stand_in::{away_from_market, step_stand_in};
 pub(crate) use submit::{deny_expired_holds, submit_oco, submit_order};

@@ -35,7 +35,7 @@ pub(crate) fn replace_order(desk: &mut DeskMut<'_>, replace: Replace) -> Result<
     let Some(old) = desk.orders.get(id).map(|row| (**row).clone()) else {
         return Ok(Answer::order_refused(vec![Reason::Unknown(Field::Order)]));
     };
-    if desk.view().intent_of(&old).is_none() {
+    if desk.view().intent_of(&old).is_none() || protection::is_safety_stop(&old) {
         return Ok(Answer::order_refused(vec![Reason::NotPermitted(Field::Order)]));
     }
 

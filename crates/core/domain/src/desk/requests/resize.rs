@@ -48,9 +48,20 @@ pub(super) fn replace_by_smaller(
     id: OrderId,
     wall_ms: i64,
 ) -> Option<OrderAnswer> {
-    let old = desk.orders.get(id)?;
-    let intent = smaller_intent(desk.view(), key, old, wall_ms)?;
-    desk.view().conditional_overlap(old, &intent)?;
+    let intent = smaller_intent(desk.view(), key, desk.orders.get(id)?, wall_ms)?;
+    replace_own(desk, key, id, intent, wall_ms)
+}
+
+/// Authorises the replacement of a Spot stop by one of the cluster. Returns `None` if the exchange could not do
+/// that in one request.
+pub(super) fn replace_own(
+    desk: &mut DeskMut<'_>,
+    key: &PositionKey,
+    id: OrderId,
+    intent: Intent,
+    wall_ms: i64,
+) -> Option<OrderAnswer> {
+    desk.view().conditional_overlap(desk.orders.get(id)?, &intent)?;
 
     // A failed cancel of its bot must not take the stop away without the successor.
     order_store::take_back_cancels(desk, id);

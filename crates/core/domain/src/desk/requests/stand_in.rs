@@ -11,12 +11,13 @@
 
 use std::collections::BTreeSet;
 
-use super::{authorization, cancel, resize};
+use super::{authorization, cancel, resize, safety_stop};
 use crate::desk::protection::{self, Counted, Event, PositionStops};
 use crate::desk::{DeskMut, DeskView, kill_switch};
 use crate::limits::{ADMITTED_STOP_DISTANCE_BPS_MIN, REINSTATEMENTS_MAX, STAND_INS_MAX};
 use crate::orders::command::{OrderAnswer, StandIn};
 use crate::orders::options::Options;
+use crate::orders::table::Row;
 use crate::orders::{Intent, Order, OrderId, OrderType, Reason, Side, TermAndTime, TimeInForce};
 use crate::trading::exit::excess_max;
 use crate::trading::flatten::LiftedStop;
@@ -31,6 +32,11 @@ const ALGORITHM: &str = "stand-in";
 pub enum StandInStep {
     /// Place a stand-in, after this many attempts.
     Place {
+        attempts: u32,
+    },
+    /// Put the owed safety stop in the place of this stop.
+    Renew {
+        stop: OrderId,
         attempts: u32,
     },
     Withdraw(OrderId),
@@ -59,13 +65,20 @@ pub fn due_stand_in_steps(
     BTreeSet::from_iter(keys).into_iter().filter_map(with_step).collect()
 }
 
-/// Takes the step that is due for a position.
+/// Records the leader's decision if it has made one, and takes the step that is due for a position.
 pub(crate) fn step_stand_in(desk: &mut DeskMut<'_>, request: StandIn) -> Result<Answer, Refusal> {
-    let StandIn { position, wall_ms } = request;
+    let StandIn { position, decision, wall_ms } = request;
     let wall_ms = wall_ms.ok_or(Refusal::WallClock)?;
 
+    let is_declined = decision.as_ref().is_some_and(|decision| decision.terms.is_none());
+    if let Some(decision) = decision {
+        protection::on(desk, Event::Decided(&position, decision));
+    }
+
     let answer = match due_step(desk.view(), &position, desk.present()) {
+        _ if is_declined => cancel_safety_stop(desk, &position, wall_ms),
         Some(StandInStep::Place { .. }) => place(desk, &position, wall_ms),
+        Some(StandInStep::Renew { stop, .. }) => safety_stop::renew(desk, &position, stop, wall_ms),
         Some(StandInStep::Withdraw(stop)) => withdraw(desk, &position, stop, wall_ms),
         Some(StandInStep::Resize(stop)) => resize::replace_by_smaller(desk, &position, stop, wall_ms)
             .or_else(|| withdraw(desk, &position, stop, wall_ms)),
@@ -93,7 +106,12 @@ fn due_step(desk: DeskView<'_>, key: &PositionKey, present: TermAndTime) -> Opti
     if own_stops.iter().any(|(stop, lifted)| lifted.cancel.is_some() || stop.end_at_venue().is_some()) {
         return None;
     }
-    if let Some((stop, _)) = own_stops.iter().rfind(|(stop, _)| is_surplus(desk, key, stop)) {
+
+    // Of two safety stops the older has the outdated price.
+    let surplus = || own_stops.iter().map(|(stop, _)| *stop).filter(|stop| is_surplus(desk, key, stop));
+    if let Some(stop) =
+        surplus().find(|stop| protection::is_safety_stop(stop)).or_else(|| surplus().next_back())
+    {
         return Some(StandInStep::Withdraw(stop.id));
     }
 
@@ -103,8 +121,18 @@ fn due_step(desk: DeskView<'_>, key: &PositionKey, present: TermAndTime) -> Opti
         && !protection::awaits_bot(desk, key, present.now)
         && !is_held_back(desk, key, &owed.terms, present);
 
+    if owed.terms.is_safety() {
+        if safety_stop::is_being_renewed(desk, key) {
+            return None;
+        }
+        if let Some(stop) = safety_stop::stop_to_renew(desk, key) {
+            return can_pay.then_some(StandInStep::Renew { stop, attempts: owed.attempts });
+        }
+    }
+
     // The bot would have moved a passed stop with its next one. Once lifted, it returns below the market.
-    let step = match desk.is_dust(key, quantity_to_place(desk, key).into()) {
+    let quantity = quantity_to_place(desk, key, protection::owed_quantity(desk, key));
+    let step = match desk.is_dust(key, quantity.into()) {
         true => StandInStep::Withdraw(protection::passed_spot_stop(desk, key)?),
         false => StandInStep::Place { attempts: owed.attempts },
     };
@@ -129,8 +157,8 @@ fn is_held_back(desk: DeskView<'_>, key: &PositionKey, terms: &StopTerms, presen
         || !kill_switch::reasons_against_reinstating(desk, key, present).is_empty()
 }
 
-fn quantity_to_place(desk: DeskView<'_>, key: &PositionKey) -> Decimal {
-    let owed = protection::owed_quantity(desk, key).max(Total::ZERO).decimal();
+fn quantity_to_place(desk: DeskView<'_>, key: &PositionKey, owed: Total) -> Decimal {
+    let owed = owed.max(Total::ZERO).decimal();
     let instrument = desk.trading.configuration.instrument_of(&key.account, &key.symbol);
     instrument.map_or(Decimal::ZERO, |it| owed.min(it.quantity_max).rounded_down_to(it.step))
 }
@@ -139,7 +167,8 @@ fn place(desk: &mut DeskMut<'_>, key: &PositionKey, wall_ms: i64) -> Option<Orde
     // An attempt that yields no valid order counts too, so that the leader backs off.
     let terms = protection::owed_stop(desk.view(), key)?.terms.clone();
     protection::on(desk, Event::PlacingStandIn(key));
-    let intent = stand_in_intent(desk.view(), key, terms, wall_ms)?;
+    let owed = protection::owed_quantity(desk.view(), key);
+    let intent = stand_in_intent(desk.view(), (key, owed), terms, wall_ms)?;
 
     // Its id is the serial of this command. The debt counts the attempts, so this record has none.
     let record = LiftedStop { position: key.clone(), cancel: None, attempts: 0 };
@@ -147,12 +176,18 @@ fn place(desk: &mut DeskMut<'_>, key: &PositionKey, wall_ms: i64) -> Option<Orde
     Some(authorization::authorize_closing(desk, intent, wall_ms))
 }
 
-fn stand_in_intent(desk: DeskView<'_>, key: &PositionKey, terms: StopTerms, wall_ms: i64) -> Option<Intent> {
+/// Returns the stand-in for the `owed` part of a position.
+pub(super) fn stand_in_intent(
+    desk: DeskView<'_>,
+    (key, owed): (&PositionKey, Total),
+    terms: StopTerms,
+    wall_ms: i64,
+) -> Option<Intent> {
     let StopTerms { trader, stop_price, price, trailing_delta_bps, working_type } =
         away_from_market(desk, key, terms, wall_ms);
 
     let sale =
-        desk.closing_intent(key, desk.risk().closing_side(key), quantity_to_place(desk, key), wall_ms)?;
+        desk.closing_intent(key, desk.risk().closing_side(key), quantity_to_place(desk, key, owed), wall_ms)?;
     let intent = Intent {
         algorithm: ALGORITHM.parse().ok()?,
         trader,
@@ -178,7 +213,7 @@ fn nearest_trigger(market: Decimal, side: Side, tick: Decimal) -> Option<Decimal
 /// Moves a stop that is too near the market, or that the market has passed, because the venue rejects one
 /// that would trigger at once. Its limit keeps its distance from the trigger. Without a price it stays as it
 /// is.
-pub(super) fn away_from_market(
+pub(crate) fn away_from_market(
     desk: DeskView<'_>,
     key: &PositionKey,
     terms: StopTerms,
@@ -229,8 +264,7 @@ fn is_surplus(desk: DeskView<'_>, key: &PositionKey, stop: &Order) -> bool {
 }
 
 fn withdraw(desk: &mut DeskMut<'_>, key: &PositionKey, id: OrderId, wall_ms: i64) -> Option<OrderAnswer> {
-    let stop = (**desk.orders.get(id)?).clone();
-    let signing = desk.view().signing(&stop, wall_ms);
+    let stop = desk.orders.get(id)?.clone();
 
     // A Spot stop is lifted, so it returns for the coins that are left. Any other cancel is firm.
     if stop.market == Market::Spot && desk.view().is_closed_by(key, Side::Sell) {
@@ -238,7 +272,26 @@ fn withdraw(desk: &mut DeskMut<'_>, key: &PositionKey, id: OrderId, wall_ms: i64
     } else {
         kill_switch::forget_lifted_stop(desk, id);
     }
+    Some(cancel_own(desk, &stop, wall_ms))
+}
 
-    cancel::cancel_with_other_leg(desk, stop, StopEnd::ByCluster);
-    Some(OrderAnswer::Canceling { order: id, attempt: desk.clock.serial, signing })
+/// Cancels a safety stop that its position no longer wants.
+fn cancel_safety_stop(desk: &mut DeskMut<'_>, key: &PositionKey, wall_ms: i64) -> Option<OrderAnswer> {
+    let view = desk.view();
+    let stop = protection::lone_safety_stops(view, key)
+        .into_iter()
+        .find(|stop| view.orders.is_resting(stop))?
+        .clone();
+
+    kill_switch::forget_lifted_stop(desk, stop.id);
+    Some(cancel_own(desk, &stop, wall_ms))
+}
+
+fn cancel_own(desk: &mut DeskMut<'_>, stop: &Row, wall_ms: i64) -> OrderAnswer {
+    let signing = desk.view().signing(stop, wall_ms);
+
+    // The leader places the next safety stop by itself, so the end of this one is no loss.
+    let end = if protection::is_safety_stop(stop) { StopEnd::ByBot } else { StopEnd::ByCluster };
+    cancel::cancel_with_other_leg(desk, (**stop).clone(), end);
+    OrderAnswer::Canceling { order: stop.id, attempt: desk.clock.serial, signing }
 }

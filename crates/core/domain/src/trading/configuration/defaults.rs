@@ -44,19 +44,21 @@ impl Draft {
         self.with_safe_defaults()
     }
 
-    /// Returns whether a safe value is switched off, which needs the level of the safe defaults.
-    pub fn has_opt_outs(&self) -> bool {
+    /// Returns whether a safe value is switched off, or a safety stop is set.
+    pub fn needs_level_9(&self) -> bool {
         self.all_limits().any(|limits| limits.long_only == Some(false))
             || self.strategies.iter().any(|strategy| strategy.stop_required == Some(false))
+            || self.strategies.iter().any(|strategy| strategy.safety_stop_bps.is_some())
     }
 
-    /// Leaves out the settings for which [`Draft::has_opt_outs`] holds.
-    pub fn drop_opt_outs(&mut self) {
+    /// Leaves out the settings for which [`Draft::needs_level_9`] holds.
+    pub fn drop_settings_of_level_9(&mut self) {
         for limits in self.all_limits_mut() {
             limits.long_only.take_if(|long_only| !*long_only);
         }
         for strategy in &mut self.strategies {
             strategy.stop_required.take_if(|required| !*required);
+            strategy.safety_stop_bps = None;
         }
     }
 

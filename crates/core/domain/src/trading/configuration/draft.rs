@@ -16,8 +16,8 @@ use super::{Draft, Problem};
 use crate::limits::{
     ACCOUNTS_MAX, DAY_OFFSET_MINUTES_MAX, DUPLICATE_WINDOW_MS_MAX, INSTRUMENTS_MAX, LEASE_LOSS_MS_MAX,
     LEASE_LOSS_MS_MIN, MESSAGE_RATE_COUNT_MAX, MESSAGE_RATE_COUNT_MIN, MESSAGE_RATE_MS_MAX, PERMISSIONS_MAX,
-    PRICE_COLLAR_BPS_MAX, PROBLEMS_MAX, STANDBYS_PER_LEASE_MAX, STRATEGIES_MAX, SYMBOL_LIMITS_MAX,
-    VENUES_MAX, WINDOW_MS_MAX,
+    PRICE_COLLAR_BPS_MAX, PROBLEMS_MAX, SAFETY_STOP_BPS_MAX, STANDBYS_PER_LEASE_MAX, STRATEGIES_MAX,
+    SYMBOL_LIMITS_MAX, VENUES_MAX, WINDOW_MS_MAX,
 };
 use crate::trading::account::{Account, AccountMode, OnDifference};
 use crate::trading::limits::{Limits, MessageRate};
@@ -176,6 +176,11 @@ impl DraftIndex<'_> {
             strategy.standbys_min <= STANDBYS_PER_LEASE_MAX,
             &format!("{at}.standbys_min"),
             format_args!("must be at most {STANDBYS_PER_LEASE_MAX}"),
+        );
+        problems.require(
+            strategy.safety_stop_bps <= Some(SAFETY_STOP_BPS_MAX),
+            &format!("{at}.safety_stop_bps"),
+            format_args!("must be at most {SAFETY_STOP_BPS_MAX}"),
         );
 
         self.check_strategy_limits(strategy, &at, problems);

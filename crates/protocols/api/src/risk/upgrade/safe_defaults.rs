@@ -90,6 +90,10 @@ fn new_behaviour(state: &State, strategy: &Strategy) -> Option<String> {
             strategy.stop_required.is_none(),
             "once it has used a stop, a position without one for 30 s is a problem",
         ),
+        (
+            has_account(|account| account.mode == AccountMode::Gateway),
+            "if its bot is a Freqtrade without stops at the exchange, its positions get safety stops",
+        ),
     ];
 
     let changes =

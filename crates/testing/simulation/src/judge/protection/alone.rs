@@ -1,9 +1,11 @@
 //! Never worse off than alone: the cluster holds back no stop or exit without a cause. If it keeps a bot
-//! from moving its stop, each part of the position gets a stop all the same. That stop does not outlive its
-//! position.
+//! from moving its stop, each part of the position gets a stop all the same. So it does if its bot has failed, or has
+//! only stated a price. That stop does not outlive its position.
 
-use super::record::{Control, NEVER, Order, Purpose, Record, Request};
-use super::{AFTER_OUTAGE_MS, Finding, Harm, NOTICE_MS};
+use std::ops::Range;
+
+use super::record::{Answer, Control, NEVER, Order, Purpose, Record, Request, StopKind};
+use super::{AFTER_OUTAGE_MS, Finding, Harm, IN_FLIGHT_MS, NOTICE_MS};
 
 /// Refusals that the cluster decides on by itself, and not by a limit or a command.
 const OWN_OBSTACLES: [&str; 2] = ["BREAKER_OPEN", "UNRECONCILED"];
@@ -13,6 +15,9 @@ const OBSTACLES: [&str; 5] = ["BREAKER_OPEN", "UNRECONCILED", "KILLED", "MODE", 
 
 /// Time after its cancel of a stop in which a bot still means to place the next one.
 const NEXT_STOP_MS: u64 = 30_000;
+
+/// Time without a stop after which a position gets a safety stop.
+const SAFETY_STOP_MS: u64 = 15_000;
 
 /// Interval at which the leader compares the open orders with the exchange's, without any cause.
 const COMPARED_EVERY_MS: u64 = 30_000;
@@ -25,6 +30,7 @@ pub(super) fn find(record: &Record) -> Vec<Finding<'_>> {
     let mut findings =
         Vec::from_iter(record.requests.iter().filter_map(|request| held_back(record, request)));
     findings.extend(record.requests.iter().filter_map(|request| withheld_cover(record, request)));
+    findings.extend(record.views.iter().filter_map(|view| missing_safety_stop(record, view)));
     findings.extend(record.stops().filter_map(|stop| surplus_stop(record, stop)));
     findings
 }
@@ -74,10 +80,53 @@ fn owed_since(record: &Record, cancel: &Request) -> Option<u64> {
     switch.map(|switch| switch.confirmed_ms).or(refusal.map(|next| next.answered_ms))
 }
 
+/// Returns the time at which an entry has outgrown the stop of a bot that had lost its lease, and did not return
+/// before the cluster knew.
+fn filled_without_bot(record: &Record, entry: &Request) -> Option<u64> {
+    let (Answer::Accepted(id), Some((Purpose::Entry, _))) = (&entry.answer, entry.places) else {
+        return None;
+    };
+    let filled_ms = record.trades.iter().rfind(|trade| trade.order == *id)?.at_ms;
+    let known_ms = filled_ms.max(fills_known_ms(record, &entry.strategy, filled_ms)) + NOTICE_MS;
+
+    let had_stop = record.stops().any(|stop| {
+        let is_active = stop.placed_ms.max(stop.activated_ms) < filled_ms && known_ms < stop.cover_end_ms();
+        stop.strategy == entry.strategy && is_active && stop.stop_kind != StopKind::TrailingAfterGain
+    });
+    let mut moments = (filled_ms.saturating_sub(IN_FLIGHT_MS)..known_ms).step_by(1_000);
+    let is_gone = moments.all(|at_ms| !record.holds_lease(&entry.strategy, at_ms));
+    (record.covers_failed_bots && had_stop && is_gone).then_some(filled_ms)
+}
+
+/// Finds a position that has been bare for too long since its bot has stated a price.
+fn missing_safety_stop<'a>(record: &'a Record, view: &'a Request) -> Option<Finding<'a>> {
+    let strategy = &view.strategy;
+    let known_ms = view.answered_ms.max(fills_known_ms(record, strategy, view.answered_ms));
+    let time = view.sent_ms..known_ms + SAFETY_STOP_MS + NOTICE_MS;
+
+    // A view does not outlast the loss of the log, or of its strategy.
+    let is_kept = record.restored_ms.is_none_or(|at_ms| !time.contains(&at_ms))
+        && !record.was_removed(strategy, time.clone());
+    let is_due = matches!(view.answer, Answer::Accepted(_))
+        && time.end < record.end_ms
+        && !record.has_outage_in(time.start.saturating_sub(AFTER_OUTAGE_MS)..time.end);
+
+    let finding = Finding::new(Harm::CoverWithheld, strategy, time.end);
+    (is_due && is_kept && stays_bare(record, strategy, time))
+        .then_some(Finding { request: Some(view), ..finding })
+}
+
+/// Returns whether a position is bare after each change in `time`.
+fn stays_bare(record: &Record, strategy: &str, time: Range<u64>) -> bool {
+    let placed = record.stops().map(|stop| stop.placed_ms).chain(record.changes_ms(strategy));
+    let mut changes = placed.filter(|at_ms| time.contains(at_ms)).chain([time.start]);
+    changes.all(|at_ms| record.is_bare(strategy, at_ms))
+}
+
 /// Finds a position that has been bare ever since the cluster came to owe its cover, although the exchange
 /// has been calm for long enough.
 fn withheld_cover<'a>(record: &'a Record, request: &'a Request) -> Option<Finding<'a>> {
-    let owed_ms = owed_since(record, request)?;
+    let owed_ms = owed_since(record, request).or_else(|| filled_without_bot(record, request))?;
 
     let mut bare = record
         .statuses_in(owed_ms..record.end_ms)
@@ -87,13 +136,8 @@ fn withheld_cover<'a>(record: &'a Record, request: &'a Request) -> Option<Findin
         bare.find(|status| status.asked_ms >= known_ms + NOTICE_MS && is_calm(record, status.asked_ms))?;
 
     // The status is read only now and then, and the position can have had its stop in between.
-    let time = owed_ms..due.asked_ms;
-    let placed = record.stops().map(|stop| stop.placed_ms).chain(record.changes_ms(&request.strategy));
-    let mut changes = placed.filter(|at_ms| time.contains(at_ms)).chain([time.start]);
-
     let finding = Finding::new(Harm::CoverWithheld, &request.strategy, due.asked_ms);
-    changes
-        .all(|at_ms| record.is_bare(&request.strategy, at_ms))
+    stays_bare(record, &request.strategy, owed_ms..due.asked_ms)
         .then_some(Finding { request: Some(request), ..finding })
 }
 

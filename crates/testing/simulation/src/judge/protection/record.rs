@@ -20,6 +20,8 @@ pub struct Record {
     pub is_futures: bool,
     /// Whether the cluster's feature level promises that a bot is never worse off than alone.
     pub owes_cover: bool,
+    /// Whether it also promises a stop for what is filled after a bot has failed.
+    pub covers_failed_bots: bool,
     /// Whether a sale of a strategy with `long_only` is cut to what the fees have left of its position.
     pub cuts_sales: bool,
     /// Whether the desk cancels the entries of a bot that has lost its lease.
@@ -35,6 +37,8 @@ pub struct Record {
     pub requests: Vec<Request>,
     /// Refused requests for the grant or the renewal of a lease.
     pub refused_leases: Vec<Request>,
+    /// Requests in which a bot has stated the price at which it will close its position.
+    pub views: Vec<Request>,
     pub commands: Vec<Command>,
     /// Commands that one node has refused. A node that was cut off can still have a copy.
     pub refused_commands: Vec<Command>,

@@ -16,8 +16,9 @@ const OF_LOST_STOP: [&str; 3] = ["stop_lost", "stop_failed", "stop_canceled"];
 pub(super) const NO_EVENTS: [&str; 1] = ["events_interrupted"];
 
 /// Problems that say nothing about an exit, which must pass in spite of them.
-const UNRELATED_TO_EXITS: [&str; 11] = [
+const UNRELATED_TO_EXITS: [&str; 12] = [
     "entries_refused",
+    "view_differs",
     "standbys_missing",
     "bot_missing",
     "bot_crash_loop",

@@ -1,16 +1,19 @@
 //! [`Cover`]: how much of a position its stops would close. The checks, the problems and every list of
 //! positions get it from here.
 
+use std::collections::BTreeSet;
+
 use super::PositionStops;
 use crate::Decimal;
 use crate::desk::DeskView;
-use crate::desk::protection::{activation, position_stops};
+use crate::desk::protection::{activation, is_safety_stop, position_stops};
 use crate::orders::table::Row;
 use crate::orders::{Order, OrderId, Side, StopKind};
 use crate::trading::exit::excess_max;
 use crate::trading::position::Position;
 use crate::trading::protection::StopEnd;
 use crate::trading::{Holder, Market, PositionKey, Total};
+use crate::words::words;
 
 /// The *cover* of a position: the part that confirmed stop-loss orders would close.
 ///
@@ -24,6 +27,39 @@ pub struct Cover {
     pub uncovered: Total,
     /// Stop price that the market would reach first. A trailing stop has none that the log knows.
     pub stop_price: Option<Decimal>,
+}
+
+/// The one who has placed a stop.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum StopOwner {
+    Bot,
+    StandIn,
+    Safety,
+    /// It was placed by hand, or a restore has lost its placement.
+    Outside,
+}
+
+words! {
+    StopOwner {
+        Bot => "bot",
+        StandIn => "stand-in",
+        Safety => "safety",
+        Outside => "outside",
+    }
+}
+
+impl StopOwner {
+    fn of(stop: &Order) -> Self {
+        if is_safety_stop(stop) {
+            Self::Safety
+        } else if stop.is_closing && stop.former_id().is_none() {
+            Self::StandIn
+        } else if stop.acting_strategy().is_some() {
+            Self::Bot
+        } else {
+            Self::Outside
+        }
+    }
 }
 
 /// Stops that count towards a cover. A stop is *confirmed* once the venue has shown it: one that is merely
@@ -45,6 +81,17 @@ impl PositionStops<'_> {
     /// account.
     pub fn cover(&self) -> Cover {
         self.cover_by(Counted::Confirmed)
+    }
+
+    /// Returns whose stops give the position its cover.
+    pub fn owners(&self) -> BTreeSet<StopOwner> {
+        let gives_cover = |stop: &&Row| stop.venue.is_alive() && !position_stops::is_passed(self.desk, stop);
+        let stops = self.of_kind(StopKind::StopLoss).filter(gives_cover);
+        let mut owners = BTreeSet::from_iter(stops.map(|stop| StopOwner::of(stop)));
+
+        let has_share = self.cover_without_share(Counted::Confirmed).quantity < self.cover().quantity;
+        owners.extend(has_share.then_some(StopOwner::Outside));
+        owners
     }
 
     /// Returns whether these stops leave at most dust uncovered.

@@ -11,6 +11,7 @@ use wire::v1;
 
 use super::session::Session;
 use super::{DUST, ProtectionLoad, QUOTER, by_hand, now_ms, pause};
+use crate::clients::orders::convert::number;
 use crate::clock::true_ms;
 use crate::judge::protection::record::{Purpose, StopKind};
 use crate::plan::protection::{Disturbance, Habits, Protection};
@@ -60,6 +61,8 @@ pub(super) struct Bot<'a> {
     has_added: bool,
     /// Whether a cancel has failed since then, for a bot that tries only once.
     has_given_up: bool,
+    /// The price at which it will close, if it keeps its stop in its memory.
+    close_price: Option<String>,
 }
 
 /// The next step of a bot, which it retries until it succeeds.
@@ -83,6 +86,7 @@ impl<'a> Bot<'a> {
             sized_for: Decimal::ZERO,
             has_added: false,
             has_given_up: false,
+            close_price: None,
         }
     }
 
@@ -133,6 +137,9 @@ impl<'a> Bot<'a> {
 
         // Without a position, the bot clears its orders and enters anew.
         let Some(held) = self.held().await? else {
+            if self.close_price.take().is_some() {
+                self.session.state_view(None).await;
+            }
             self.cancel_all(&[additions, orders].concat()).await?;
             self.sell_from_memory().await;
             return self.enter().await;
@@ -143,6 +150,10 @@ impl<'a> Bot<'a> {
             return Some(());
         }
 
+        if self.habits.has_stop_in_memory {
+            return self.watch_price(held, &[additions, orders].concat()).await;
+        }
+
         self.goal = self.next_goal(!orders.is_empty());
         self.follow_fills(held);
         match self.goal {
@@ -150,13 +161,36 @@ impl<'a> Bot<'a> {
             Goal::PlaceStop | Goal::MoveStop => self.renew_stop(&orders, held).await?,
             Goal::Exit => {
                 orders.retain(|order| !expires_with_position(order));
-                self.cancel_all(&[additions, orders].concat()).await?;
-                let mut exit = self.session.market_order(Purpose::Exit, -held);
-                exit.reduce_only &= !self.habits.omits_reduce_only;
-                self.session.place(Purpose::Exit, exit).await?;
+                self.exit(held, &[additions, orders].concat()).await?;
             }
         }
         Some(())
+    }
+
+    async fn exit(&mut self, held: Decimal, orders: &[v1::Order]) -> Option<()> {
+        self.cancel_all(orders).await?;
+        let mut exit = self.session.market_order(Purpose::Exit, -held);
+        exit.reduce_only &= !self.habits.omits_reduce_only;
+        self.session.place(Purpose::Exit, exit).await.map(drop)
+    }
+
+    /// Takes the turn of a bot whose stop is in its memory. It holds a position long enough for a safety stop to
+    /// move.
+    async fn watch_price(&mut self, held: Decimal, orders: &[v1::Order]) -> Option<()> {
+        let market = *self.load.price.lock();
+        let is_passed =
+            self.close_price.as_deref().is_some_and(|price| (market - number(price)) * held <= Decimal::ZERO);
+        let draw = self.session.nodes.random.random_range(0..100);
+        if is_passed || draw < 3 || self.goal == Goal::Exit {
+            self.goal = Goal::Exit;
+            return self.exit(held, orders).await;
+        }
+
+        if draw < 30 || self.close_price.is_none() {
+            self.close_price = Some(self.price_against(held, STOP_BPS));
+        }
+        self.session.state_view(self.close_price.clone().map(|price| (held, price))).await?;
+        self.add().await
     }
 
     /// Tries once to sell the last entry, if it has missed that something else has closed the position.
@@ -260,7 +294,11 @@ impl<'a> Bot<'a> {
 
         pause(&mut self.session.nodes.random, FILL_PAUSE_MS).await;
         let held = self.held().await??;
-        self.place_stop(held).await
+        if self.habits.has_stop_in_memory {
+            self.watch_price(held, &[]).await
+        } else {
+            self.place_stop(held).await
+        }
     }
 
     fn entry_quantity(&self, lots: i64) -> Decimal {

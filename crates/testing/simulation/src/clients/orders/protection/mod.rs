@@ -86,6 +86,7 @@ impl ProtectionLoad {
             is_futures: plan.market != Market::Spot,
             dust: DUST,
             owes_cover: plan.level >= domain::level::STAND_IN_STOPS.0,
+            covers_failed_bots: plan.level >= domain::level::SAFETY_STOPS.0,
             cuts_sales: plan.has_safe_defaults(),
             has_dead_man_switch: !plan.has_minimal_desk,
             long_only: long_only.map(|bot| bot.strategy.into()).collect(),

@@ -123,6 +123,44 @@ impl<'a> Session<'a> {
         reads::position(&mut self.nodes, Some(self.strategy), self.symbol).await
     }
 
+    /// States a position with the price at which the bot will close it, or that it has none.
+    pub(super) async fn state_view(&mut self, position: Option<(Decimal, String)>) -> Option<()> {
+        let has_price = position.is_some();
+        let positions = position.map(|(held, price)| v1::PositionView {
+            symbol: self.symbol.into(),
+            position_side: self.market_order(Purpose::Entry, held).position_side,
+            quantity: held.to_string(),
+            close_price: Some(price),
+            ..Default::default()
+        });
+        let view = v1::BotView {
+            strategy: self.strategy.into(),
+            account: IDENTITY.account.into(),
+            positions: positions.into_iter().collect(),
+            fault: String::new(),
+        };
+        let request = v1::WriteStateRequest {
+            name: self.strategy.into(),
+            token: self.token,
+            view: Some(view),
+            request_id: self.nodes.request_id().into(),
+            ..Default::default()
+        };
+
+        let sent_ms = now_ms();
+        let ask = async |node| LeaseServiceClient::new(node).write_state(request.clone()).await;
+        let answer =
+            self.nodes.hedged(ask).await.map_or_else(|answer| answer, |_| Answer::Accepted(String::new()));
+        let is_accepted = matches!(answer, Answer::Accepted(_));
+        if has_price {
+            let strategy = self.strategy.into();
+            let view =
+                Request { strategy, cancels: None, places: None, sent_ms, answered_ms: now_ms(), answer };
+            self.load.record.lock().views.push(view);
+        }
+        is_accepted.then_some(())
+    }
+
     /// Returns a market order. A negative quantity sells.
     pub(super) fn market_order(&self, purpose: Purpose, quantity: Decimal) -> v1::NewOrder {
         let is_buy = quantity.is_sign_positive();

@@ -31,6 +31,7 @@ impl Trader {
                 ..v1::OcoTarget::default()
             }),
             list_name: String::new(),
+            is_safety: false,
             request_id: self.caller.request_id().into(),
         };
         self.load.record.lock().lists.push([stop.key.clone(), target.key.clone()]);

@@ -8,7 +8,8 @@ use crate::judge::protection::record::{Act, Answer, NEVER, Order, Purpose, Recor
 use crate::judge::protection::{Finding, Harm, IN_FLIGHT_MS, RECOVERY_MS};
 
 /// Excuses a stop that the cluster placed for a bare position. Since the position was opened, a flatten on
-/// Spot must have taken its stop, or its bot must have been kept from placing one.
+/// Spot must have taken its stop, or its bot must have been kept from placing one. A bot that has stated a price
+/// has asked for it, and for its moves.
 pub(super) fn stand_in(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let stop = finding.order.filter(|order| order.is_stop)?;
     let needed_ms = last_need_ms(record, stop);
@@ -30,7 +31,10 @@ pub(super) fn stand_in(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     });
     let lacks_stop = record.may_need(stop, needed_ms - 1) || (record.is_futures && has_doubtful_stop);
 
-    Some(finding.harm == Harm::LateOrder && has_cause && lacks_stop)
+    let has_view = record.views.iter().any(|view| view.strategy == stop.strategy && view.sent_ms < needed_ms);
+    let is_open = record.position(&stop.strategy, needed_ms - 1).abs() > record.dust;
+
+    Some(finding.harm == Harm::LateOrder && (has_cause && lacks_stop || has_view && (lacks_stop || is_open)))
 }
 
 /// Returns the time at which a stand-in must have been needed: when it was placed, or when an exit closed its
@@ -58,7 +62,7 @@ fn was_refused(record: &Record, strategy: &str, time: &Range<u64>) -> bool {
 }
 
 /// Returns whether an obstacle came between `stop` and an entry or a cancel in `time`, after which the bot
-/// was to place its next stop: a control, an outage, or the end of its lease or its strategy.
+/// was to place its next stop: a control, an outage, a sale by hand, or the end of its lease or its strategy.
 fn was_obstructed(record: &Record, stop: &Order, time: &Range<u64>) -> bool {
     let is_entry =
         |trade: &&Trade| trade.strategy == stop.strategy && trade.quantity * stop.quantity < Decimal::ZERO;
@@ -73,6 +77,10 @@ fn was_obstructed(record: &Record, stop: &Order, time: &Range<u64>) -> bool {
         commands.any(|command| command.act.control().is_some())
             || record.has_outage_in(at_ms.saturating_sub(RECOVERY_MS)..time.end)
             || has_lease_lapsed(record, &stop.strategy, at_ms..time.end + IN_FLIGHT_MS)
+            || !record.leases.iter().any(|(holder, held)| *holder == stop.strategy && held.contains(&at_ms))
+            || record
+                .sale_by_hand_of(&stop.strategy)
+                .is_some_and(|it| it.sold_ms < time.end && at_ms < it.assigned_ms())
             || record.was_removed(&stop.strategy, at_ms..time.end)
     })
 }

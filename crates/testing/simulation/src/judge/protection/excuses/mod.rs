@@ -89,7 +89,7 @@ impl Excuse {
         },
         // The last decision wins.
         Self {
-            name: "a stand-in stop followed a flatten or an obstacle, for a bare position",
+            name: "a stand-in stop followed a flatten, an obstacle or a bot's price",
             applies: decision::stand_in,
         },
         Self { name: "a stop went that protected nothing", applies: decision::surplus_stand_in },
