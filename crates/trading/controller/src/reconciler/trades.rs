@@ -288,10 +288,12 @@ impl Reconciler<'_> {
             })
         });
 
-        // A closed order expects only the fills that its status has counted.
+        // An order that is closed, or that the exchange has forgotten, expects only the fills that its status
+        // has counted.
         let new_trades = trades.iter().filter(|trade| only.venue.fills.get(&trade.key).is_none());
         let new_quantity: Total = new_trades.map(|trade| Total::from(trade.fill.quantity)).sum();
-        let has_room = only.is_open() || new_quantity <= only.venue.missing().into();
+        let is_open = only.is_open() && !only.flags().forgotten;
+        let has_room = is_open || new_quantity <= only.venue.missing().into();
         (has_room && !is_contradicted).then_some(only.id)
     }
 
