@@ -102,7 +102,7 @@ class BesideTwin:
             + "".join(f"[[fault]]\n{fault}\n" for fault in [*self.opening_moves, *faults, fall])
             + f'[expect]\nextra_time_without_stop_max = "{allowed_s}s"\n'
         )
-        (directory / "desk.toml").write_text(self.desk())
+        (directory / "desk.toml").write_text(desk_file(self.kind, self.coins, self.account))
 
         ran = subprocess.run([TENURE, "experiment", "run", "-o", "json", "--logs", directory, file], capture_output=True, text=True)
         self.assertTrue(ran.stdout, ran.stderr)
@@ -118,16 +118,17 @@ class BesideTwin:
         self.assertEqual(sales_of_holdings(json.loads((logs / "ledger.json").read_text())), [])
         return logs
 
-    def desk(self) -> str:
-        text = f'day_offset_minutes = 0\n[venues.sim]\nkind = "{self.kind}"\n'
-        for coin, (tick, step) in self.coins.items():
-            text += (
-                f'[venues.sim.symbols.{coin}USDT]\nbase = "{coin}"\nquote = "USDT"\ntick = "{tick}"\nstep = "{step}"\n'
-                f'quantity_min = "{step}"\nquantity_max = "1000"\nnotional_min = "5"\n'
-                'order_types = ["LIMIT", "LIMIT_MAKER", "MARKET", "STOP_LOSS", "STOP_LOSS_LIMIT"]\n'
-            )
-        text += f'[accounts.main]\nvenue = "sim"\nmode = "gateway"\n{self.account}\n'
-        return text + '[strategies.trend]\naccounts = ["main"]\nlease = "trend"\n'
+
+def desk_file(kind: str, coins: dict[str, tuple[str, str]], account: str) -> str:
+    text = f'day_offset_minutes = 0\n[venues.sim]\nkind = "{kind}"\n'
+    for coin, (tick, step) in coins.items():
+        text += (
+            f'[venues.sim.symbols.{coin}USDT]\nbase = "{coin}"\nquote = "USDT"\ntick = "{tick}"\nstep = "{step}"\n'
+            f'quantity_min = "{step}"\nquantity_max = "1000"\nnotional_min = "5"\n'
+            'order_types = ["LIMIT", "LIMIT_MAKER", "MARKET", "STOP_LOSS", "STOP_LOSS_LIMIT"]\n'
+        )
+    text += f'[accounts.main]\nvenue = "sim"\nmode = "gateway"\n{account}\n'
+    return text + '[strategies.trend]\naccounts = ["main"]\nlease = "trend"\n'
 
 
 def operator(at_s: int, command: Iterable[str]) -> str:
