@@ -42,7 +42,7 @@ record! {
         pub covered_quantity: Option<String>,
         /// The nearest of their stop prices.
         pub stop_price: Option<String>,
-        /// Whose stops they are: `bot`, `stand-in`, `safety` or `outside`.
+        /// Whose stops they are: `bot`, `stand-in`, `safety` or `outside`. Empty for a whole account.
         pub covered_by: Vec<String>,
         /// The trigger of the safety stop that the position gets while it has no other. Null: it gets none.
         pub safety_stop_price: Option<String>,

@@ -16,8 +16,9 @@ use crate::{libraries, namespaces};
 
 /// The files with the tests, below `tests/port`. The long ones come first, so that none of them runs alone at
 /// the end.
-const MODULES: [&str; 8] = [
+const MODULES: [&str; 9] = [
     "test_twin",
+    "test_safety_stops",
     "test_take_over",
     "test_bots",
     "test_trailing_stop",

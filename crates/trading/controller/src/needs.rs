@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use domain::desk::protection::{Need, Survey};
+use domain::desk::protection::{self, Need};
 use domain::orders::PositionSide;
 use domain::orders::command::{OrderAction, StandIn, StopDecision};
 use domain::trading::{Market, PositionKey, Total};
@@ -72,10 +72,7 @@ impl Needs<'_> {
             return Vec::new();
         }
 
-        let of = |strategy| {
-            Survey::new((state.desk(), state.elections()), strategy, &self.handle.account, state.now())
-        };
-        state.trading().configuration.strategies().filter_map(of).flat_map(|survey| survey.needs()).collect()
+        protection::needs_on((state.desk(), state.elections()), &self.handle.account, state.now())
     }
 
     async fn decide(&self, decisions: Vec<(PositionKey, StopDecision)>) {

@@ -270,6 +270,13 @@ impl Order {
         (self.stage == Stage::Expired && is_cause).then_some(&self.reason)
     }
 
+    /// Returns the time of its last change. Freqtrade dates a close by it, and without a quorum the log learns of a
+    /// fill much later.
+    pub(crate) fn changed_ms(&self) -> i64 {
+        let last_fill = self.fills.last().filter(|_| self.stage == Stage::Filled);
+        last_fill.map_or(self.updated_ms, |fill| fill.time_ms.max(self.created_ms))
+    }
+
     /// Returns the sums of the fills that the bot is shown.
     pub(crate) fn executed(&self) -> Executed {
         Executed::sum_of(&self.fills)

@@ -192,7 +192,7 @@ class Position(google.protobuf.message.Message):
 
     @property
     def covered_by(self) -> google.protobuf.internal.containers.RepeatedScalarFieldContainer[builtins.str]:
-        """Whose stops give the cover: `bot`, `stand-in`, `safety`, or `outside` for one that was placed by hand or restored."""
+        """Whose stops give a strategy its cover: `bot`, `stand-in`, `safety`, or `outside` for one that was placed by hand or restored."""
 
     def __init__(
         self,

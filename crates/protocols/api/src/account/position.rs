@@ -1,9 +1,9 @@
 //! Lists positions, and parses and checks their adjustments. A malformed request is refused as `INVALID`,
 //! with all its errors.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
-use domain::desk::protection::{Cover, PositionStops, StopOwner, Survey};
+use domain::desk::protection::{Cover, PositionStops, Survey};
 use domain::orders::PositionSide;
 use domain::trading::command::Adjustment;
 use domain::trading::futures::margin::{MarginView, PositionMargin};
@@ -241,15 +241,16 @@ pub(crate) fn side_option(side: PositionSide) -> String {
 }
 
 pub(super) fn all_to_wire(state: &State, positions: Vec<Position>) -> Vec<v1::Position> {
-    positions.into_iter().map(|position| to_wire(state, position)).collect()
+    let prices = safety_stop_prices(state, &positions);
+    let rows = positions.into_iter().zip(prices);
+    rows.map(|(position, price)| to_wire(state, position, price)).collect()
 }
 
-fn to_wire(state: &State, position: Position) -> v1::Position {
+fn to_wire(state: &State, position: Position, safety_stop_price: Option<Decimal>) -> v1::Position {
     let cover = Cover::of_row(state.desk(), &position);
     let entry_price = entry_price(state, &position);
     let own_quantity = own_quantity(state, &position);
     let covered_by = covered_by(state, &position, cover);
-    let safety_stop_price = safety_stop_price(state, &position);
     let is_futures = state
         .trading()
         .configuration
@@ -310,24 +311,28 @@ fn to_wire(state: &State, position: Position) -> v1::Position {
     }
 }
 
-/// Returns whose stops give a row its cover. That of an account is for the trades that belong to no strategy.
+/// Returns whose stops give the row of a strategy its cover.
 fn covered_by(state: &State, position: &Position, cover: Cover) -> Vec<String> {
-    let owners = match key_of(position) {
-        _ if cover.quantity.is_zero() => BTreeSet::new(),
-        Some(key) => PositionStops::of(state.desk(), &key).owners(),
-        None => [StopOwner::Outside].into(),
-    };
+    let key = key_of(position).filter(|_| !cover.quantity.is_zero());
+    let owners = key.map(|key| PositionStops::of(state.desk(), &key).owners()).unwrap_or_default();
     owners.iter().map(ToString::to_string).collect()
 }
 
-fn safety_stop_price(state: &State, position: &Position) -> Option<Decimal> {
-    if state.level() < level::SAFETY_STOPS || position.quantity.is_zero() {
-        return None;
-    }
+/// Returns the trigger of each row's safety stop. The view of a bot is read once.
+fn safety_stop_prices(state: &State, positions: &[Position]) -> Vec<Option<Decimal>> {
+    let has_safety_stops = state.level() >= level::SAFETY_STOPS;
+    let mut surveys = BTreeMap::new();
 
-    let strategy = state.trading().configuration.strategy(position.strategy.as_ref()?)?;
-    let survey = Survey::new((state.desk(), state.elections()), strategy, &position.account, state.now())?;
-    survey.safety_price(&key_of(position)?)
+    let mut prices = Vec::new();
+    for position @ Position { account, strategy, quantity, .. } in positions {
+        let id = strategy.as_ref().filter(|_| has_safety_stops && !quantity.is_zero());
+        let survey = surveys.entry((account, id)).or_insert_with(|| {
+            let strategy = state.trading().configuration.strategy(id?)?;
+            Survey::new((state.desk(), state.elections()), strategy, account, state.now())
+        });
+        prices.push(survey.as_ref().and_then(|survey| survey.safety_price(&key_of(position)?)));
+    }
+    prices
 }
 
 /// Returns the coins that a strategy certainly has in a Spot position.

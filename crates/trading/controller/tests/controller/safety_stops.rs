@@ -90,6 +90,15 @@ async fn bot_gets_its_turn_first() {
     }
 }
 
+/// The entry can have been filled during a lost quorum, long ago.
+#[tokio::test(start_paused = true)]
+async fn absent_bot_gets_no_turn() {
+    let bot = Bot::without_stop(Market::Spot).await;
+    bot.state_position(1, Some("90")).await;
+    bot.harness.release_lease().await;
+    bot.until_safety_stop(4, 1, 90).await;
+}
+
 #[tokio::test(start_paused = true)]
 async fn stop_follows_slowly_and_yields_at_once() {
     for market in MARKETS {

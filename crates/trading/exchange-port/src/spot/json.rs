@@ -169,7 +169,7 @@ pub(super) fn queried(order: &Order) -> Value {
         "stopPrice": amount(order.terms.stop_price.unwrap_or_default()),
         "icebergQty": ZERO,
         "time": order.created_ms,
-        "updateTime": order.updated_ms,
+        "updateTime": order.changed_ms(),
         "isWorking": working_ms(order).is_some(),
         "workingTime": working_ms(order).unwrap_or(-1),
     });

@@ -58,7 +58,7 @@ pub(super) fn order(order: &Order) -> Value {
         "selfTradePreventionMode": terms.self_trade_word(),
         "goodTillDate": lifetime.good_till_ms,
         "time": order.created_ms,
-        "updateTime": order.updated_ms,
+        "updateTime": order.changed_ms(),
     }))
 }
 
@@ -95,7 +95,7 @@ pub(super) fn stop(order: &Order) -> Value {
         "selfTradePreventionMode": terms.self_trade_word(),
         "goodTillDate": lifetime.good_till_ms,
         "createTime": order.created_ms,
-        "updateTime": order.updated_ms,
+        "updateTime": order.changed_ms(),
         "triggerTime": trigger_ms(order).unwrap_or_default(),
     }));
 

@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::desk::{DeskMut, DeskView};
+use crate::desk::{DeskMut, DeskView, protection};
 use crate::limits::{ALL_UNSAVED_ORDERS_MAX, EXIT_STATE_BYTES_MAX, UNSAVED_ORDERS_MAX};
 use crate::orders::command::{BotState, StateFiles};
 use crate::orders::{Intent, Order, OrderId, Reason};
@@ -53,14 +53,15 @@ pub(crate) fn with_saved_state(
     Err(reasons)
 }
 
-/// Records a newly authorised order as unsaved, and its other leg if it has one.
+/// Records a newly authorised order as unsaved, and its other leg if it has one. No bot knows a safety stop.
 pub(crate) fn note_unsaved(desk: &mut DeskMut<'_>, id: OrderId) {
     let Some(order) = desk.orders.get(id) else { return };
     let Some(intent) = order.intent() else { return };
     let record = UnsavedOrder { position: order.position_key(), token: intent.token };
 
+    let known = (!protection::is_safety_stop(order)).then_some(id);
     let unsaved = &mut desk.trading.bots.unsaved;
-    for leg in std::iter::once(id).chain(order.other_leg()) {
+    for leg in known.into_iter().chain(order.other_leg()) {
         unsaved.insert(leg, record.clone());
     }
 

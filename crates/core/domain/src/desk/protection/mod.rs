@@ -42,7 +42,7 @@ pub use position_stops::{
 };
 pub use safety_stops::{is_in_safety_list, is_safety_stop};
 pub use stop_cancels::is_unguarded;
-pub use survey::{Need, Survey};
+pub use survey::{Need, Survey, needs_on};
 
 pub(crate) use activation::reaches_activation;
 pub(crate) use events::{Event, on};

@@ -3,7 +3,7 @@
 //! `apply` never asks this. The leader logs each answer as a [`StopDecision`], so these rules can change
 //! without a feature level.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::safety_stops::{self, SafetyWish, beyond, nearer};
 use super::{Counted, PositionStops, owed_stops, position_stops};
@@ -18,14 +18,14 @@ use crate::orders::{Order, StopKind};
 use crate::trading::protection::StopTerms;
 use crate::trading::strategy::Strategy;
 use crate::trading::{PositionKey, Total};
-use crate::{AccountId, Decimal, LogTime};
+use crate::{AccountId, Decimal, LogTime, StrategyId};
 
 /// A condition of a position on which the leader acts once it has lasted.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Need {
-    /// The bot's next stop is due, and it cannot place it.
+    /// A part has no stop order, and its bot cannot place one.
     StandIn(StopTerms),
-    /// A part has no stop order.
+    /// A part has no stop order, and its bot may still place one.
     SafetyStop(StopTerms),
     /// Its safety stop must move, or go.
     Change(StopDecision),
@@ -44,6 +44,24 @@ pub struct Survey<'a> {
     grants: Vec<&'a Grant>,
     view: Option<BotView>,
     now: LogTime,
+}
+
+/// Returns the needs of all strategies' positions on an account.
+pub fn needs_on(
+    (desk, elections): (DeskView<'_>, &Elections),
+    account: &AccountId,
+    now: LogTime,
+) -> Vec<(PositionKey, Need)> {
+    let mut open = BTreeMap::<&StrategyId, BTreeSet<PositionKey>>::new();
+    for key in desk.trading.position_keys().filter(|key| key.account == *account) {
+        if let Some(strategy) = key.holder.strategy().filter(|_| !desk.trading.held(key).is_zero()) {
+            open.entry(strategy).or_default().insert(key.clone());
+        }
+    }
+
+    let strategies = desk.trading.configuration.strategies();
+    let surveys = strategies.filter_map(|strategy| Survey::new((desk, elections), strategy, account, now));
+    surveys.flat_map(|survey| survey.needs(open.remove(&survey.strategy.id).unwrap_or_default())).collect()
 }
 
 impl<'a> Survey<'a> {
@@ -68,9 +86,12 @@ impl<'a> Survey<'a> {
         Some(Self { desk, strategy, account, grants, view, now })
     }
 
-    pub fn needs(&self) -> Vec<(PositionKey, Need)> {
+    /// Returns the needs of the strategy's open `positions`, and of those in which only its bot believes.
+    fn needs(&self, mut positions: BTreeSet<PositionKey>) -> Vec<(PositionKey, Need)> {
+        positions.extend(self.view.iter().flat_map(|view| view.positions(self.strategy, self.account)));
+
         let mut needs = Vec::new();
-        for key in self.positions() {
+        for key in positions {
             let found = self.stop_need(&key).into_iter().chain(self.view_need(&key));
             needs.extend(found.map(|need| (key.clone(), need)));
         }
@@ -87,21 +108,6 @@ impl<'a> Survey<'a> {
         }
     }
 
-    /// Returns the positions that can have a need.
-    fn positions(&self) -> BTreeSet<PositionKey> {
-        let trading = self.desk.trading;
-        let is_own = |key: &&PositionKey| {
-            key.account == *self.account && key.holder.strategy() == Some(&self.strategy.id)
-        };
-
-        let mut keys = BTreeSet::from_iter(trading.protection.watches.keys().filter(is_own).cloned());
-        if self.view.is_some() || self.strategy.safety_stop_bps.is_some() {
-            keys.extend(trading.counters.positions.keys().filter(is_own).cloned());
-        }
-        keys.extend(self.view.iter().flat_map(|view| view.positions(self.strategy, self.account)));
-        keys
-    }
-
     fn is_open(&self, key: &PositionKey) -> bool {
         !self.desk.is_dust(key, self.desk.trading.open_trade(key).absolute())
     }
@@ -111,11 +117,14 @@ impl<'a> Survey<'a> {
     }
 
     fn stop_need(&self, key: &PositionKey) -> Option<Need> {
-        if !self.is_open(key) || !owed_stops::can_be_owed(self.desk, key) {
+        // Most positions end here, without a search of their orders.
+        let wish = self.wish(key);
+        let is_of_interest =
+            wish != SafetyWish::Unknown || self.desk.trading.protection.watches.contains_key(key);
+        if !is_of_interest || !self.is_open(key) || !owed_stops::can_be_owed(self.desk, key) {
             return None;
         }
 
-        let wish = self.wish(key);
         let owed = owed_stops::owed_stop(self.desk, key);
         let resting = safety_stops::lone_safety_stops(self.desk, key);
         let has_safety_stop = !resting.is_empty() || owed.is_some_and(|owed| owed.terms.is_safety());
@@ -137,7 +146,10 @@ impl<'a> Survey<'a> {
             return self.overrides_passed_stop(key, price).then_some(Need::SafetyStop(terms));
         }
         if lacks_stop {
-            return Some(Need::SafetyStop(terms));
+            // A bot that is gone, or still starts, needs no time to place its own stop.
+            let is_absent =
+                self.view.is_some() && self.present_view().is_none_or(|view| view.fault.is_some());
+            return Some(if is_absent { Need::StandIn(terms) } else { Need::SafetyStop(terms) });
         }
         self.must_move(key, resting.first()?, &terms)
             .then_some(Need::Change(StopDecision { terms: Some(terms) }))
@@ -190,11 +202,14 @@ impl<'a> Survey<'a> {
         is_beyond(wanted, present) || (has_paused && is_beyond(present, possible))
     }
 
-    /// Compares a position with the view of the bot that runs.
-    fn view_need(&self, key: &PositionKey) -> Option<Need> {
+    /// Returns the view, if the bot that holds the lease has stated it.
+    fn present_view(&self) -> Option<&BotView> {
         let present = self.grants.last().filter(|grant| grant.end.is_none())?;
-        let view = self.view.as_ref().filter(|view| view.token == present.token.as_u64())?;
+        self.view.as_ref().filter(|view| view.token == present.token.as_u64())
+    }
 
+    fn view_need(&self, key: &PositionKey) -> Option<Need> {
+        let view = self.present_view()?;
         let Some(fault) = &view.fault else {
             let belief = view.belief(key).copied().unwrap_or_default();
             let held = self.desk.trading.held(key);
