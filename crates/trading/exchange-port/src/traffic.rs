@@ -70,9 +70,12 @@ impl Traffic {
     }
 
     /// Notes that a position was closed without the bot. The first such time counts until the bot reads its
-    /// account.
+    /// account. A bot that has sent no request yet still starts, and reads it anyway.
     pub(crate) fn note_close(&self) {
-        self.0.lock().unread_close_at.get_or_insert_with(Instant::now);
+        let mut facts = self.0.lock();
+        if facts.last_answer_at.is_some() {
+            facts.unread_close_at.get_or_insert_with(Instant::now);
+        }
     }
 
     /// Notes that the bot has read its account, and so has seen its positions.
@@ -109,5 +112,21 @@ impl Drop for Pending<'_> {
         if self.is_temporary_error {
             facts.last_temporary_error_at = facts.last_answer_at;
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn starting_bot_misses_no_close() {
+        let traffic = Traffic::of_main_loop();
+        traffic.note_close();
+        assert_eq!(traffic.unread_close_time(), None);
+
+        drop(traffic.begin_request());
+        traffic.note_close();
+        assert!(traffic.unread_close_time().is_some());
     }
 }
