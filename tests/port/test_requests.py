@@ -68,6 +68,29 @@ class Requests(DeskTest):
         self.desk.run("user add bot --role trader --lease-prefix grid --account main")
         return self.desk.run("token issue bot")["token"]
 
+    def test_resting_exit_keeps_its_safety_stop(self):
+        """The bot sees one plain order, and the exchange has a list. An exit that trades at once goes alone."""
+        self.desk.configure(lambda desk: desk["strategies"]["grid"].update(safety_stop_bps=1000))
+        self.addCleanup(self.desk.configure, lambda desk: desk["strategies"]["grid"].pop("safety_stop_bps"))
+        self.port.holder.stop()
+        self.port = Port(self, self.desk)
+
+        self.port.ok("POST order", MARKET, quantity="0.003")
+        eventually(lambda: self.desk.run("position list --strategy grid --symbol BTCUSDT")[0]["safety_stop_price"])
+        sale = RESTING | {"side": "SELL", "price": "62000"}
+        order = self.port.ok("POST order", sale)
+
+        def open_at_exchange():
+            return sorted(it["type"] for it in self.desk.placed() if it["status"] == "NEW" and it["side"] == "SELL")
+
+        self.assertEqual(open_at_exchange(), ["LIMIT_MAKER", "STOP_LOSS"])
+        shown = [(it["orderId"], it["type"], it["timeInForce"], it["orderListId"]) for it in self.port.ok("GET openOrders")]
+        self.assertEqual(shown, [(order["orderId"], "LIMIT", "GTC", -1)])
+
+        self.assertEqual(self.port.ok("DELETE order", symbol="BTCUSDT", orderId=order["orderId"])["status"], "CANCELED")
+        self.assertEqual(open_at_exchange(), [])
+        self.assertEqual(self.port.ok("POST order", sale, price="59000")["status"], "FILLED")
+
     def test_each_grant_has_its_own_key(self):
         self.port.holder.stop()
         port = Port(self, self.desk, TENURE_TOKEN=self.token(), OTHER="kept")

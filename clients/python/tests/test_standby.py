@@ -108,6 +108,17 @@ def test_tutorial_grid_continues(dev, desk):
     assert turn() == sorted(wanted)
 
 
+def test_view_is_checked_and_hidden(desk):
+    with desk.lease("manual", TTL) as lease:
+        strategy = lease.strategy("manual", account="main", trader="ann")
+        before = decided(strategy.state.all)
+        with pytest.raises(tenure.Refused, match="close_price: must be above zero"):
+            decided(strategy.set_view, [tenure.PositionView("BTCUSDT", "0.5", close_price=0)])
+
+        decided(strategy.set_view, [tenure.PositionView("A0003USDT", 0, open_buy="0.5")])
+        assert decided(strategy.state.all) == before
+
+
 @repeated_after_failover
 def test_entry_price_is_that_of_newest_purchases(desk):
     with desk.lease("manual", TTL) as lease:

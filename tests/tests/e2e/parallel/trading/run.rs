@@ -9,8 +9,9 @@ use tests::suite;
 use tokio::process::Command;
 
 const EXECUTE_SQL: &str = "import sqlite3, sys; sqlite3.connect(sys.argv[1]).executescript(sys.argv[2])";
-const OPEN_TRADE: &str = "create table trades (pair, amount real, is_short, is_open, open_rate real);
-    insert into trades values ('BTC/USDT', 0.5, 0, 1, 60000)";
+const OPEN_TRADE: &str = "create table orders (ft_trade_id, ft_is_open, ft_order_side, ft_amount);
+    create table trades (id, pair, amount, is_short, is_open, open_rate, stop_loss, liquidation_price);
+    insert into trades values (1, 'BTC/USDT', 0.5, 0, 1, 60000, 54000, null)";
 
 #[test]
 #[ignore = "needs Python clients"]
