@@ -203,8 +203,8 @@ pub const ASSET_CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 /// Time for which the holder of an election can lack a standby before that is a problem.
 pub const SERVICE_STANDBY_GRACE_MS: u64 = 30_000;
 
-/// Maximum number of positions in the view of a bot. With those that it has dropped they must fit one value of
-/// the state of its lease.
+/// Maximum number of positions in the view of a bot. With those that it has dropped they must fit one value
+/// of the state of its lease.
 pub const VIEW_POSITIONS_MAX: usize = 200;
 
 /// Length to which the fault in a view is cut.

@@ -1,5 +1,5 @@
-//! Asks what each position needs, and acts on a need that has lasted: it logs the stop that the cluster owes, or
-//! reports a bot that does not know its position.
+//! Asks what each position needs, and acts on a need that has lasted: it logs the stop that the cluster owes,
+//! or reports a bot that does not know its position.
 //!
 //! The times are in the leader's memory, so they begin anew with each take-over.
 

@@ -1,38 +1,33 @@
 //! Keeps the coins of a resting Spot exit protected. They are locked, so the position's safety stop must give
 //! way, and Freqtrade lets such an exit wait for ten minutes.
 //!
-//! So the port first tries the exit as the target of an OCO list, whose other leg is the safety stop. The bot
-//! sees a plain limit order. If the list is refused, as when the exit would trade at once, the exit goes alone.
+//! So the port first tries the exit as the target of an OCO list, whose other leg is the safety stop. The
+//! bot sees a plain limit order. If the list is refused, as when the exit would trade at once, the exit goes
+//! alone.
 
 use std::sync::Arc;
 
 use tenure_client::Client;
 use tenure_client::v1::{self, OrderType, Side, TimeInForce};
-use tokio::sync::watch;
 use venue::Adapter;
 
 use crate::cluster::Deadline;
 use crate::key::random_order_id;
 use crate::limits::SAFETY_PRICE_WAIT;
-use crate::order::{Order, decimal, has_flag};
+use crate::order::{Order, decimal};
 use crate::place::Outcome;
 use crate::placement::{Kind, Placement};
-use crate::{Port, Preset, name};
+use crate::{Port, Preset};
 
 impl Port {
-    /// Runs a placement, with a safety stop beside it if that is wanted and possible.
-    pub(crate) async fn place_guarded(
-        self: &Arc<Self>,
-        placement: &Placement,
-        answer: &watch::Sender<Option<Outcome>>,
-    ) -> Outcome {
-        if let Some(guarded) = self.guarded(placement).await
-            && let outcome @ (Outcome::Accepted(_) | Outcome::Unknown) =
-                self.place_after_save(&guarded, answer).await
+    /// Places an order, with a safety stop beside it if that is wanted and possible.
+    pub(crate) async fn place_guarded(self: &Arc<Self>, placement: Placement) -> Outcome {
+        if let Some(guarded) = self.guarded(&placement).await
+            && let outcome @ (Outcome::Accepted(_) | Outcome::Unknown) = self.place(guarded).await
         {
             return outcome;
         }
-        self.place_after_save(placement, answer).await
+        self.place(placement).await
     }
 
     /// Returns the placement with a safety stop beside it, if it is an exit that needs one.
@@ -73,47 +68,4 @@ impl Port {
         let reply = self.client.call_until(retry_deadline, limit, read).await.ok()?;
         reply.positions.into_iter().find_map(|position| position.safety_stop_price)
     }
-}
-
-/// Returns the list of an exit and its safety stop. Both keys begin with `key_ms`.
-pub(crate) fn list(
-    exit: v1::NewOrder,
-    key_ms: i64,
-    stop_client_id: &str,
-    stop_price: &str,
-) -> v1::OcoRequest {
-    let target = v1::OcoTarget {
-        key: exit.key.clone(),
-        r#type: OrderType::LimitMaker.into(),
-        price: exit.price.clone(),
-        venue_strategy_id: exit.venue_strategy_id,
-        venue_strategy_type: exit.venue_strategy_type,
-        ..Default::default()
-    };
-    let stop = v1::NewOrder {
-        key: name::key(key_ms, stop_client_id),
-        r#type: OrderType::StopLoss.into(),
-        time_in_force: TimeInForce::Unspecified.into(),
-        price: None,
-        stop_price: Some(stop_price.to_owned()),
-        ..exit
-    };
-    v1::OcoRequest { stop: Some(stop), target: Some(target), is_safety: true, ..Default::default() }
-}
-
-/// Returns whether an order is a leg of such a list.
-pub(crate) fn is_leg(order: &v1::Order) -> bool {
-    order.list_id.is_some() && has_flag(order, "safety")
-}
-
-/// Takes a leg out of its list. The exit gets its own terms back, and the stop counts as the cluster's.
-pub(crate) fn as_bot_sees(mut order: v1::Order) -> v1::Order {
-    (order.list_id, order.other_leg_id) = (None, None);
-    if order.r#type() == OrderType::LimitMaker {
-        order.set_type(OrderType::Limit);
-        order.set_time_in_force(TimeInForce::Gtc);
-    } else {
-        order.flags.push("closing".into());
-    }
-    order
 }

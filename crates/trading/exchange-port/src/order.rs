@@ -13,7 +13,6 @@ use rust_decimal::Decimal;
 use tenure_client::v1::{self, AmendmentState, ForcedCause, OrderStatus, OrderType};
 
 use crate::former_ids::{as_stop, former_id};
-use crate::guarded_exits;
 use crate::name::{self, Name};
 use crate::terms::Terms;
 
@@ -138,8 +137,8 @@ impl Order {
         // The log can lack the trigger of an external stop on futures. The bot must see it as a stop all the
         // same.
         let order = if order.venue_stop_id.is_some() { as_stop(order) } else { order };
-        let is_guarded = guarded_exits::is_leg(&order);
-        let order = if is_guarded { guarded_exits::as_bot_sees(order) } else { order };
+        let is_guarded = order.list_id.is_some() && has_flag(&order, "safety");
+        let order = if is_guarded { out_of_safety_list(order) } else { order };
 
         let stage = Stage::from_api(&order)?;
         let terms = Terms::from_api(&order);
@@ -270,8 +269,8 @@ impl Order {
         (self.stage == Stage::Expired && is_cause).then_some(&self.reason)
     }
 
-    /// Returns the time of its last change. Freqtrade dates a close by it, and without a quorum the log learns of a
-    /// fill much later.
+    /// Returns the time of its last change. Freqtrade dates a close by it, and without a quorum the log
+    /// learns of a fill much later.
     pub(crate) fn changed_ms(&self) -> i64 {
         let last_fill = self.fills.last().filter(|_| self.stage == Stage::Filled);
         last_fill.map_or(self.updated_ms, |fill| fill.time_ms.max(self.created_ms))
@@ -395,6 +394,19 @@ impl Executed {
             quote: self.quote.saturating_add(fill.quote()),
         }
     }
+}
+
+/// Takes a leg out of the list of an exit and its safety stop. The exit gets its own terms back, and the stop
+/// counts as the cluster's.
+fn out_of_safety_list(mut order: v1::Order) -> v1::Order {
+    (order.list_id, order.other_leg_id) = (None, None);
+    if order.r#type() == OrderType::LimitMaker {
+        order.set_type(OrderType::Limit);
+        order.set_time_in_force(v1::TimeInForce::Gtc);
+    } else {
+        order.flags.push("closing".into());
+    }
+    order
 }
 
 /// Makes up the key of an external order. Only an adopted one shows its client order id at the exchange: a

@@ -32,10 +32,10 @@ use crate::group::Group;
 use crate::limits::{HOLD_MS, PLACEMENTS_MAX, RECONCILIATION_PAUSE, UNKNOWN_ORDER_WAIT};
 use crate::name::{KeyTimes, Name};
 use crate::order::{Order, Stage};
-use crate::placement::{Kind, Placement};
+use crate::placement::{Kind, Placement, guarded_list};
 use crate::refusal::Refusal;
 use crate::terms::Terms;
-use crate::{Port, guarded_exits, now_ms};
+use crate::{Port, now_ms};
 
 /// The answer to a new order or list.
 #[derive(Clone, Debug)]
@@ -202,8 +202,8 @@ impl Port {
 
         let port = self.clone();
         tokio::spawn(async move {
-            // This adds a safety stop to an exit, saves the bot's state files, and calls `run_placement`.
-            let outcome = port.place_guarded(&placement, &answer).await;
+            // This saves the bot's state files, if it has any, and then calls `run_placement`.
+            let outcome = port.place_after_save(&placement, &answer).await;
             for name in placement.names() {
                 port.placements.running.lock().remove(&name);
             }
@@ -415,20 +415,13 @@ impl Port {
                         reply.map(|reply| Submitted::new(reply.order, None, Vec::new()))
                     }
                     Kind::GuardedExit { stop_client_id, stop_price } => {
-                        let list = guarded_exits::list(order, key_ms, stop_client_id, stop_price);
+                        let list = guarded_list(order, key_ms, stop_client_id, stop_price);
                         let reply = orders.submit_oco(v1::OcoRequest { request_id, ..list }).await?;
                         reply.map(|reply| Submitted::new(reply.target, reply.stop, reply.waits_for))
                     }
                     Kind::List { client_id, target } => {
-                        let (target, list_name) = (Some(target.as_target(key_ms)), client_id.clone());
-                        let request = v1::OcoRequest {
-                            stop: Some(order),
-                            target,
-                            list_name,
-                            is_safety: false,
-                            request_id,
-                        };
-                        let reply = orders.submit_oco(request).await?;
+                        let list = target.in_list_with(order, key_ms, client_id);
+                        let reply = orders.submit_oco(v1::OcoRequest { request_id, ..list }).await?;
                         reply.map(|reply| Submitted::new(reply.stop, reply.target, reply.waits_for))
                     }
                 })

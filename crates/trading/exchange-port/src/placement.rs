@@ -2,7 +2,7 @@
 
 use std::iter::once;
 
-use tenure_client::v1::{self};
+use tenure_client::v1::{self, OrderType, TimeInForce};
 
 use crate::cluster::Deadline;
 use crate::name::{self, Name};
@@ -86,8 +86,14 @@ impl Requested {
         name::key(key_ms, &self.client_id)
     }
 
+    /// Returns the list of a stop leg, with this order as its target.
+    pub(crate) fn in_list_with(&self, stop: v1::NewOrder, key_ms: i64, list_name: &str) -> v1::OcoRequest {
+        let target = Some(self.as_target(key_ms));
+        v1::OcoRequest { stop: Some(stop), target, list_name: list_name.to_owned(), ..Default::default() }
+    }
+
     /// Returns the order as the target leg of a list. It shares all other fields with the stop leg.
-    pub(crate) fn as_target(&self, key_ms: i64) -> v1::OcoTarget {
+    fn as_target(&self, key_ms: i64) -> v1::OcoTarget {
         let terms = &self.terms;
         v1::OcoTarget {
             key: self.key(key_ms),
@@ -100,4 +106,30 @@ impl Requested {
             venue_strategy_type: terms.strategy_type,
         }
     }
+}
+
+/// Returns the list of an exit and its safety stop. Both keys begin with `key_ms`.
+pub(crate) fn guarded_list(
+    exit: v1::NewOrder,
+    key_ms: i64,
+    stop_client_id: &str,
+    stop_price: &str,
+) -> v1::OcoRequest {
+    let target = v1::OcoTarget {
+        key: exit.key.clone(),
+        r#type: OrderType::LimitMaker.into(),
+        price: exit.price.clone(),
+        venue_strategy_id: exit.venue_strategy_id,
+        venue_strategy_type: exit.venue_strategy_type,
+        ..Default::default()
+    };
+    let stop = v1::NewOrder {
+        key: name::key(key_ms, stop_client_id),
+        r#type: OrderType::StopLoss.into(),
+        time_in_force: TimeInForce::Unspecified.into(),
+        price: None,
+        stop_price: Some(stop_price.to_owned()),
+        ..exit
+    };
+    v1::OcoRequest { stop: Some(stop), target: Some(target), is_safety: true, ..Default::default() }
 }

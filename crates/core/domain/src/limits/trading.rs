@@ -286,7 +286,8 @@ pub const SAFETY_LIQUIDATION_BPS: u64 = 25;
 /// Change of its price for which a safety stop is not moved, in basis points. A liquidation price drifts.
 pub const SAFETY_TOLERANCE_BPS: u64 = 10;
 
-/// Time before a safety stop follows its bot's price towards the market. Each move costs the account an order.
+/// Time before a safety stop follows its bot's price towards the market. Each move costs the account an
+/// order.
 pub const SAFETY_FOLLOW_MS: u64 = 60_000;
 
 /// Maximum of `safety_stop_bps`.

@@ -334,7 +334,8 @@ impl OrderAction {
             }
             Self::Cancel(Cancel { by: Authority::Cluster, .. }) => FIXED_BYTES,
             Self::Amend(amend) => amend.lease.as_str().len() + NAME_BYTES_MAX + FIXED_BYTES,
-            // The name of the scope or the trader, and the account, the symbol and the strategy of the position.
+            // The name of the scope or the trader, and the account, the symbol and the strategy of the
+            // position.
             Self::Close(_) | Self::StopStep(_) | Self::StandIn(_) => 4 * NAME_BYTES_MAX + FIXED_BYTES,
             Self::Report(report) => report.bytes(),
             // An encoded id has at most ten bytes.

@@ -1,5 +1,5 @@
-//! A bot that keeps its stop in its memory gets a safety stop. The market is at about 100, and stops are written
-//! as in `stand_ins`.
+//! A bot that keeps its stop in its memory gets a safety stop. The market is at about 100, and stops are
+//! written as in `stand_ins`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -59,8 +59,8 @@ impl Bot {
         self.harness.propose(Action::Bot(Box::new(BotAction::WriteState(write)))).await;
     }
 
-    /// Returns the stop for a number of entries, if the bot will close at 90, 95 or 80. It lies 2 % beyond that, and
-    /// on futures, with their leverage, 0.5 %.
+    /// Returns the stop for a number of entries, if the bot will close at 90, 95 or 80. It lies 2 % beyond
+    /// that, and on futures, with their leverage, 0.5 %.
     fn safety_stop(&self, entries: usize, price: u32) -> String {
         let [on_spot, on_futures] = match price {
             90 => ["88.2", "89.55"],

@@ -28,7 +28,7 @@ pub(super) async fn place(port: &Arc<Port>, placement: Placement, params: &Param
     };
     let detail = Detail::parse(params, default_detail)?;
 
-    match port.place(placement).await {
+    match port.place_guarded(placement).await {
         Outcome::Accepted(group) => Ok(json::placed(&group, detail).into()),
         Outcome::Refused(refusal) | Outcome::Failed(_, refusal) => Err(refusal),
         Outcome::Unknown => Ok(Reply::Nothing),

@@ -232,7 +232,8 @@ pub(super) fn note_recovered(desk: &mut DeskMut<'_>) {
     }
 }
 
-/// Follows the leader's decision that a position needs a stop with these terms, or with `None` no safety stop.
+/// Follows the leader's decision that a position needs a stop with these terms, or with `None` no safety
+/// stop.
 pub(super) fn note_decision(desk: &mut DeskMut<'_>, key: &PositionKey, terms: Option<StopTerms>) {
     match terms {
         Some(terms) if owed_stop(desk.view(), key).is_none() => {

@@ -1,8 +1,8 @@
 //! *Safety stops*: the cluster's stops for a bot that keeps its own in its memory. Such a stop lies beyond the
 //! price at which the bot will close, so it trades only if the bot does not.
 //!
-//! It is a stand-in stop under a trader of its own. Beside a resting Spot exit, which locks the coins, it is the
-//! stop leg of an OCO list with that exit.
+//! It is a stand-in stop under a trader of its own. Beside a resting Spot exit, which locks the coins, it is
+//! the stop leg of an OCO list with that exit.
 
 use super::PositionStops;
 use crate::Decimal;
@@ -41,8 +41,8 @@ pub(crate) fn lone_safety_stops<'a>(desk: DeskView<'a>, key: &'a PositionKey) ->
     stops.of_kind(StopKind::StopLoss).filter(|stop| stop.is_closing && is_safety_stop(stop)).collect()
 }
 
-/// Returns the trigger that the bot's view and the setting `safety_stop_bps` give an open position. The one that
-/// the market would reach first counts.
+/// Returns the trigger that the bot's view and the setting `safety_stop_bps` give an open position. The one
+/// that the market would reach first counts.
 pub(super) fn safety_wish(desk: DeskView<'_>, key: &PositionKey, view: Option<&BotView>) -> SafetyWish {
     let bps = desk.strategy_of(key).and_then(|strategy| strategy.safety_stop_bps);
     if bps == Some(0) {

@@ -184,8 +184,8 @@ impl<'a> Survey<'a> {
         self.strategy.safety_stop_bps.is_some() && market.is_some_and(is_reached) && lacks_cover
     }
 
-    /// Returns whether a safety stop must follow its bot's price now: away from the market at once, because it
-    /// could trade before the bot, and towards it after a pause.
+    /// Returns whether a safety stop must follow its bot's price now: away from the market at once, because
+    /// it could trade before the bot, and towards it after a pause.
     fn must_move(&self, key: &PositionKey, stop: &Order, wanted: &StopTerms) -> bool {
         let side = self.desk.risk().closing_side(key);
         let possible = away_from_market(self.desk, key, wanted.clone(), self.wall_ms()).stop_price;

@@ -2,8 +2,8 @@
 //!
 //! Bots ask to [`submit`], [`cancel`], [`replace`] and [`amend`]. A flatten asks to [`close`] a position, and
 //! to [`lift`] its stops. The leader asks for the [`stand_in`] stops that the cluster owes, and renews each
-//! [`safety_stop`]. All new orders end in [`authorization`], and [`sending`] checks them once more before their first byte leaves.
-//! [`failures`] counts the valid orders that fail.
+//! [`safety_stop`]. All new orders end in [`authorization`], and [`sending`] checks them once more before
+//! their first byte leaves. [`failures`] counts the valid orders that fail.
 //!
 //! A refused request leaves the orders as they are.
 

@@ -52,8 +52,8 @@ pub(super) fn replace_by_smaller(
     replace_own(desk, key, id, intent, wall_ms)
 }
 
-/// Authorises the replacement of a Spot stop by one of the cluster. Returns `None` if the exchange could not do
-/// that in one request.
+/// Authorises the replacement of a Spot stop by one of the cluster. Returns `None` if the exchange could not
+/// do that in one request.
 pub(super) fn replace_own(
     desk: &mut DeskMut<'_>,
     key: &PositionKey,

@@ -12,8 +12,8 @@ use crate::orders::{Order, OrderId};
 use crate::trading::flatten::LiftedStop;
 use crate::trading::{Market, PositionKey, Total};
 
-/// Returns the stop that an owed safety stop replaces: an earlier one, or on Spot a stop-limit that the market
-/// has passed.
+/// Returns the stop that an owed safety stop replaces: an earlier one, or on Spot a stop-limit that the
+/// market has passed.
 pub(super) fn stop_to_renew(desk: DeskView<'_>, key: &PositionKey) -> Option<OrderId> {
     // The coins of the old stop may be gone, so no new one must offer them.
     let is_spot = desk.trading.configuration.market_of(&key.account) == Market::Spot;

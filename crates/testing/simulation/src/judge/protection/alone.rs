@@ -1,6 +1,6 @@
 //! Never worse off than alone: the cluster holds back no stop or exit without a cause. If it keeps a bot
-//! from moving its stop, each part of the position gets a stop all the same. So it does if its bot has failed, or has
-//! only stated a price. That stop does not outlive its position.
+//! from moving its stop, each part of the position gets a stop all the same. So it does if its bot has
+//! failed, or has only stated a price. That stop does not outlive its position.
 
 use std::ops::Range;
 
@@ -80,8 +80,8 @@ fn owed_since(record: &Record, cancel: &Request) -> Option<u64> {
     switch.map(|switch| switch.confirmed_ms).or(refusal.map(|next| next.answered_ms))
 }
 
-/// Returns the time at which an entry has outgrown the stop of a bot that had lost its lease, and did not return
-/// before the cluster knew.
+/// Returns the time at which an entry has outgrown the stop of a bot that had lost its lease, and did not
+/// return before the cluster knew.
 fn filled_without_bot(record: &Record, entry: &Request) -> Option<u64> {
     let (Answer::Accepted(id), Some((Purpose::Entry, _))) = (&entry.answer, entry.places) else {
         return None;

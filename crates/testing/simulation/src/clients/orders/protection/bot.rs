@@ -174,8 +174,8 @@ impl<'a> Bot<'a> {
         self.session.place(Purpose::Exit, exit).await.map(drop)
     }
 
-    /// Takes the turn of a bot whose stop is in its memory. It holds a position long enough for a safety stop to
-    /// move.
+    /// Takes the turn of a bot whose stop is in its memory. It holds a position long enough for a safety stop
+    /// to move.
     async fn watch_price(&mut self, held: Decimal, orders: &[v1::Order]) -> Option<()> {
         let market = *self.load.price.lock();
         let is_passed =

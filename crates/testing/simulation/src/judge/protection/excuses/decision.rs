@@ -8,8 +8,8 @@ use crate::judge::protection::record::{Act, Answer, NEVER, Order, Purpose, Recor
 use crate::judge::protection::{Finding, Harm, IN_FLIGHT_MS, RECOVERY_MS};
 
 /// Excuses a stop that the cluster placed for a bare position. Since the position was opened, a flatten on
-/// Spot must have taken its stop, or its bot must have been kept from placing one. A bot that has stated a price
-/// has asked for it, and for its moves.
+/// Spot must have taken its stop, or its bot must have been kept from placing one. A bot that has stated a
+/// price has asked for it, and for its moves.
 pub(super) fn stand_in(record: &Record, finding: &Finding<'_>) -> Option<bool> {
     let stop = finding.order.filter(|order| order.is_stop)?;
     let needed_ms = last_need_ms(record, stop);
