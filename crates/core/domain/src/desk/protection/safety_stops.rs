@@ -1,5 +1,5 @@
-//! *Safety stops*: the cluster's stops for a bot that keeps its own in its memory. Such a stop lies beyond the
-//! price at which the bot will close, so it trades only if the bot does not.
+//! *Safety stops*: the cluster's stops for a bot that keeps its own in its memory. Such a stop lies beyond
+//! the price at which the bot will close, so it trades only if the bot does not.
 //!
 //! It is a stand-in stop under a trader of its own. Beside a resting Spot exit, which locks the coins, it is
 //! the stop leg of an OCO list with that exit.
