@@ -30,7 +30,7 @@ pub(crate) struct Actors {
     rng: Rng,
     profile: Profile,
     /// Whether a desk file can say `long_only = false`.
-    needs_level_9: bool,
+    has_opt_outs: bool,
     now_ms: i64,
     /// Last label that was given to an order.
     labels: Label,
@@ -47,7 +47,7 @@ impl Actors {
         let mut actors = Self {
             rng,
             profile,
-            needs_level_9: level >= level::SAFE_DEFAULTS,
+            has_opt_outs: level >= level::SAFE_DEFAULTS,
             now_ms: 0,
             labels: 0,
             exchange,

@@ -30,7 +30,7 @@ impl Actors {
             edits.push(Edit::SetStrategy(strategy, self.random_strategy_settings()));
             owners.push(Owner::Strategy(strategy));
         }
-        if self.profile.may_sell_short && self.needs_level_9 {
+        if self.profile.may_sell_short && self.has_opt_outs {
             let opt_out = Limits { long_only: Some(false), ..Limits::default() };
             edits.extend(
                 owners.iter().map(|owner| Edit::SetLimits(Table { owner: *owner, symbol: None }, opt_out)),
@@ -200,7 +200,7 @@ impl Actors {
             daily_loss_max: rng.maybe(40, &[10 * ONE, 60 * ONE]),
             price_collar_bps: rng.maybe(15, &[500]),
             limit_exits: rng.maybe(75, &[false, true]),
-            long_only: rng.maybe(50, &[true, false]).filter(|holds| *holds || self.needs_level_9),
+            long_only: rng.maybe(50, &[true, false]).filter(|holds| *holds || self.has_opt_outs),
         };
         Edit::SetLimits(Table { owner, symbol: rng.maybe(25, &[self.profile.favourite.symbol]) }, limits)
     }

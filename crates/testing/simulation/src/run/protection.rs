@@ -146,7 +146,7 @@ impl Run {
         }
 
         let stops = record.orders.iter().filter(|order| order.is_stop).count();
-        let is_conclusive = (stops > 0 || !record.views.is_empty()) && !record.commands.is_empty();
+        let is_conclusive = stops > 0 && !record.commands.is_empty();
 
         // The counts of all runs are summed, so a 1 for each situation gives the number of its seeds.
         let mut counts = serde_json::json!({

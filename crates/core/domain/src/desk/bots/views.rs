@@ -9,7 +9,7 @@
 //! BTCUSDT BOTH 0.5 0 0.5 SELL 57000
 //! ```
 //!
-//! The fields are those of a [`Belief`]. The last two can be missing. Users have stored this format.
+//! The fields are those of a [`Belief`]. The last two can be missing. Stored data has this format.
 
 use std::collections::BTreeMap;
 use std::fmt;
